@@ -63,7 +63,7 @@ func (n *Node) newPlacer() (*placement.Placer, *breaker.Monitor) {
 	monitor := breaker.NewMonitor(circuits)
 
 	placer := placement.New(placement.Options{
-		Circuits: circuits, Monitor: monitor, FreeSlots: n.freeSlots,
+		Circuits: circuits, Monitor: monitor, FreeSlots: n.freeSlots, Hurry: n.federation.peers.Hurry,
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
 		Unmet:   n.federation.peers.Unmet,
 		Confirm: n.federation.peers.Confirm, AwaitPeers: n.federation.peers.AwaitLoaded,

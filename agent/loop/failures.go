@@ -27,12 +27,13 @@ func (p *Plan) stepLimit() *payload.Error {
 func lostWorker() *payload.Error {
 	return errorOf(fault.New(fault.Unavailable,
 		"The node stopped before the model's response was recorded.").
-		With("service", "worker"))
+		With("service", payload.ServiceWorker))
 }
 
 func unknownOutcome(why string) *payload.Error {
 	return errorOf(fault.New(fault.Unavailable,
-		"The tool call was started, but its outcome is unknown. %s %s", tool.CheckFirst, why).Unknown())
+		"The tool call was started, but its outcome is unknown. %s %s", tool.CheckFirst, why).
+		With("service", payload.ServiceWorker).Unknown())
 }
 
 // errNoTool says why a tool isn't among those of the run.

@@ -23,6 +23,10 @@ const (
 	CauseTime  = "timeout_ms" // a child run has used up its parent's time
 )
 
+// ServiceWorker is the detail "service" of a call that has lost the worker that made it. Such a failure
+// says nothing about the model or the tool.
+const ServiceWorker = "worker"
+
 // UnreachableMember is the member of run.failed and run.canceled that is true if the run ended while it
 // waited for a tool worker, an outside agent or a child run that was not at work.
 const UnreachableMember = "unreachable"
@@ -47,6 +51,12 @@ func (e *Error) Undelivered() bool { return e != nil && e.Details[DetailUndelive
 
 // RunTimedOut reports whether e says that the run has reached its deadline.
 func (e *Error) RunTimedOut() bool { return fault.IsRunTimedOut(e.Code, string(e.Message)) }
+
+// OfHostsLimit reports whether a budget or a quota of the run's host has kept a call back for now. The rate
+// limit of a provider or a tool has no detail "limit". e may be nil.
+func (e *Error) OfHostsLimit() bool {
+	return e != nil && e.Code == fault.RateLimited && e.Details["limit"] != nil
+}
 
 // ApprovalExpired reports whether nobody has approved the call in time. e may be nil.
 func (e *Error) ApprovalExpired() bool { return e != nil && fault.IsApprovalExpired(string(e.Message)) }

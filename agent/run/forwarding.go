@@ -106,6 +106,14 @@ type Refusal struct {
 	Permanent bool `json:"permanent,omitempty"`
 }
 
+// ReasonBudgetReserved is the Reason of a Refusal for which only the buyer's own reservations are to blame.
+const ReasonBudgetReserved = "budget_reserved"
+
+// AwaitsBudget reports whether a held run was last kept back by reservations in the buyer's budgets.
+func (f *Forwarding) AwaitsBudget() bool {
+	return f.LastRefusal != nil && f.LastRefusal.Reason == ReasonBudgetReserved
+}
+
 // Target returns the target that has the run, or is asked next.
 func (f *Forwarding) Target() *Target { return &f.Targets[f.Next%len(f.Targets)] }
 

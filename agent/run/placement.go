@@ -35,10 +35,14 @@ type Placing struct {
 	StepsAt *string
 	// Lost is set for a replacement, and is the target of the run that it replaces.
 	Lost *Target
-	// OnlyHealthy leaves out the targets that are avoided or accept no runs.
+	// OnlyHealthy leaves out the targets that accept no runs, or may well be worse than Lost.
 	OnlyHealthy bool
+	// FailedAgain says that Lost has failed more than one model call of the run.
+	FailedAgain bool
 	// Home, if set, is the executor of the conversation's last turn, in the form of StepsAt.
 	Home *string
+	// HomeFailed says that Home has failed a turn of the conversation, and has completed none since.
+	HomeFailed bool
 	// Explain asks for the candidates even if there is nothing to choose between.
 	Explain bool
 }

@@ -16,7 +16,8 @@ type Standing struct {
 	Sequence uint64
 	// PeeringID is the target's peering, or "" if the run is executed by its own tenant.
 	PeeringID string
-	// Working says that the target has the run, which waits neither for a person nor for a timer.
+	// Working says that the target has the run, which waits neither for a person, nor for a timer, nor
+	// for a limit of its own tenant.
 	Working bool
 	// Failed says that a model call or the run has failed on the executor's side, in the events that were read.
 	Failed bool
@@ -42,8 +43,18 @@ func (b Blame) OnExecutor(t event.Type, body []byte) bool {
 	var p struct {
 		Error       *payload.Error `json:"error"`
 		Unreachable bool           `json:"unreachable"`
+		Lost        bool           `json:"lost"`
+		RetryInMS   *int64         `json:"retry_in_ms"`
 	}
 	if json.Unmarshal(body, &p) != nil || p.Error == nil {
+		return false
+	}
+
+	// The node has stopped, or repeats the call at another member or in another form. If that doesn't
+	// help, the next call or the run fails.
+	repeatedAtOnce := p.RetryInMS != nil && *p.RetryInMS == 0
+	ofNode := p.Lost || repeatedAtOnce
+	if t == event.ModelCompleted && ofNode {
 		return false
 	}
 
@@ -63,8 +74,10 @@ func (b Blame) ofExecutor(e *payload.Error) bool {
 	}
 
 	switch e.Code {
-	case fault.Unavailable, fault.Timeout, fault.Internal, fault.RateLimited:
+	case fault.Unavailable, fault.Timeout, fault.Internal:
 		return true
+	case fault.RateLimited:
+		return !b.Local || !e.OfHostsLimit()
 	case fault.QuotaExceeded:
 		return !b.Local
 	}

@@ -37,11 +37,44 @@ type Key struct {
 	PeeringID string
 }
 
+// State is what a node knows about a target. The zero value is that of a healthy one.
+type State struct {
+	// Avoided says that the circuit is open.
+	Avoided bool
+	// Failing says that failures in a row have opened it, and not only a mark.
+	Failing bool
+	// Paused says that it is too early for a trial.
+	Paused bool
+	// Marked says that the seller's last report has the offer as unavailable.
+	Marked bool
+	// Unproven says that the circuit has been open, and that no run has completed since. A mark also
+	// ends with time, so its end doesn't prove a repair.
+	Unproven bool
+	// FailedAt is when a run last failed, or zero if none has since the last one completed.
+	FailedAt time.Time
+}
+
 type entry struct {
-	circuit circuit.Circuit
-	marked  bool // the seller's last report has the offer as unavailable
-	passed  int  // the runs that have gone elsewhere since the last trial
-	usedAt  time.Time
+	circuit  circuit.Circuit // only failures open it
+	failedAt time.Time
+
+	marked      bool
+	doubted     bool      // a mark has begun since the last run completed
+	pausedUntil time.Time // because of the mark
+	earlyTrial  bool      // the next trial needn't wait for trialEvery runs
+
+	passed int // the runs that have gone elsewhere since the last trial
+	usedAt time.Time
+}
+
+func (e *entry) state(now time.Time) State {
+	failing := e.circuit.IsOpen()
+	openedByMark := e.marked && e.doubted
+
+	return State{
+		Avoided: failing || openedByMark, Failing: failing, Marked: e.marked, Unproven: failing || e.doubted,
+		Paused: e.circuit.Pause(now) > 0 || now.Before(e.pausedUntil), FailedAt: e.failedAt,
+	}
 }
 
 // Set holds the circuits of one node. The zero value is ready to use, and safe for concurrent use.
@@ -51,13 +84,16 @@ type Set struct {
 	sweepAt int
 }
 
-// Avoids reports whether a circuit is open.
-func (s *Set) Avoids(k Key) bool {
+// State returns the state of a circuit.
+func (s *Set) State(k Key) State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	e := s.entries[k]
-	return e != nil && e.circuit.IsOpen()
+	if e == nil {
+		return State{}
+	}
+	return e.state(time.Now())
 }
 
 // Avoided lists a tenant's open circuits, by agent and peering.
@@ -65,8 +101,9 @@ func (s *Set) Avoided(tenantID string) (open []Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	now := time.Now()
 	for k, e := range s.entries {
-		if k.TenantID == tenantID && e.circuit.IsOpen() {
+		if k.TenantID == tenantID && e.state(now).Avoided {
 			open = append(open, k)
 		}
 	}
@@ -83,23 +120,30 @@ func (s *Set) Pass(k Key) (trial bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	now := time.Now()
 	e := s.entries[k]
-	if e == nil || !e.circuit.IsOpen() { // it has just closed
+	if e == nil || !e.state(now).Avoided { // it has just closed
 		return true
 	}
 
-	e.usedAt = time.Now()
+	e.usedAt = now
 	e.passed++
-	if e.passed < trialEvery || e.circuit.Pause(e.usedAt) > 0 {
+
+	state := e.state(now)
+	early := e.earlyTrial && !state.Failing
+	due := early || e.passed >= trialEvery
+	if !due || state.Paused {
 		return false
 	}
 
 	e.passed = 0
+	e.earlyTrial = false
 	return true
 }
 
 // Mark records whether the seller reports its offer as unavailable. Only a new mark opens the circuit,
-// because a mark outlasts a repair until one of the seller's calls succeeds.
+// because a mark outlasts a repair until one of the seller's calls succeeds. One input can cause a mark,
+// so its first trial comes early, and its end closes the circuit unless failures have opened it too.
 func (s *Set) Mark(k Key, unavailable bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,15 +151,20 @@ func (s *Set) Mark(k Key, unavailable bool) {
 	if !unavailable {
 		if e := s.entries[k]; e != nil {
 			e.marked = false
+			e.pausedUntil = time.Time{}
 		}
 		return
 	}
 
 	e := s.entry(k)
-	if !e.marked {
-		e.marked = true
-		e.circuit.OpenFor(e.usedAt, circuit.DefaultPause)
+	if e.marked {
+		return
 	}
+
+	e.marked = true
+	e.doubted = true
+	e.earlyTrial = true
+	e.pausedUntil = e.usedAt.Add(circuit.DefaultPause)
 }
 
 // Fail counts a run that has failed at a target.
@@ -124,7 +173,12 @@ func (s *Set) Fail(k Key) {
 	defer s.mu.Unlock()
 
 	e := s.entry(k)
+	e.failedAt = e.usedAt
 	e.circuit.Fail(e.usedAt, policy())
+
+	if e.marked && e.doubted {
+		e.pausedUntil = e.usedAt.Add(circuit.DefaultPause)
+	}
 }
 
 // Succeed closes a circuit, because a run has completed without a failure.

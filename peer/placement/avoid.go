@@ -10,28 +10,24 @@ import (
 
 // This file connects Decide, which is pure, to the circuits of the node.
 
-// Avoided lists the targets whose circuits are open for a tenant at this node. Only routes for which
-// Route.Avoids is true obey them.
-func (p *Placer) Avoided(tenantID string) []breaker.Key { return p.o.Circuits.Avoided(tenantID) }
-
 func circuitOf(a *run.Placing, peeringID string) breaker.Key {
 	return breaker.Key{TenantID: a.Auth.TenantID, AgentID: a.AgentID, PeeringID: peeringID}
 }
 
-// addHealth adds the open circuits and this cluster's free workers to in, if a route that may match needs them.
+// addHealth adds the circuits and this cluster's free workers to in, if a route that may match needs them.
 func (p *Placer) addHealth(in *Input) {
 	a := &in.Asked
 	if !slices.ContainsFunc(in.Routes, func(r *Route) bool { return r.Avoids() && r.Match.is(a, r.Match.ModelTier) }) {
 		return
 	}
 
-	in.Avoided = map[string]bool{"": p.o.Circuits.Avoids(circuitOf(a, ""))}
+	in.Circuits = map[string]breaker.State{"": p.o.Circuits.State(circuitOf(a, ""))}
 	for peeringID, unavailable := range marks(in.Peers, a) {
 		p.o.Circuits.Mark(circuitOf(a, peeringID), unavailable)
 	}
 	for i := range in.Peers {
 		peeringID := in.Peers[i].PeeringID
-		in.Avoided[peeringID] = p.o.Circuits.Avoids(circuitOf(a, peeringID))
+		in.Circuits[peeringID] = p.o.Circuits.State(circuitOf(a, peeringID))
 	}
 
 	if p.o.FreeSlots != nil && in.Here.Agent {
@@ -77,11 +73,23 @@ func (p *Placer) tryAvoided(in *Input, made *Decision) *Decision {
 
 	for _, peeringID := range made.passed {
 		if p.o.Circuits.Pass(circuitOf(&in.Asked, peeringID)) {
-			in.Avoided[peeringID] = false
+			delete(in.Circuits, peeringID)
 			return Decide(in)
 		}
 	}
 	return made
+}
+
+// hurryMissed has the silent targets polled that a run could have used. Otherwise runs would go on
+// failing for up to half a minute after one of them is back.
+func (p *Placer) hurryMissed(a *run.Placing, made *Decision) {
+	if p.o.Hurry == nil || a.Explain {
+		return
+	}
+
+	for _, peeringID := range made.missed {
+		p.o.Hurry(peeringID)
+	}
 }
 
 // watch has the result of a new run reported to the circuits, if its route obeys them.

@@ -27,6 +27,8 @@ type Decision struct {
 	route *Route // nil if none matches
 	// passed are the peerings of the avoided targets that would have got the run.
 	passed []string
+	// missed are the peerings of the targets that don't respond, if the run lacks a healthy one.
+	missed []string
 }
 
 // found reports whether there is a place for the run.
@@ -39,9 +41,10 @@ func (d *Decision) found() bool { return d.Local || len(d.Targets) > 0 }
 // places. Without a matching route, that is this cluster or, if the caller has a selector, every place. Places that the selector,
 // the agreement, the grant, the data class or the region doesn't allow are removed.
 //
-// The others are ordered. Places that accept runs go before those that don't, and among them, avoided ones go last. Then come the
-// executor of the conversation's last turn, free capacity, the preferred tier and the weights. Those are applied by a hash of the
-// run's key, so that runs with the same key stay at the same place. In a tie, this cluster goes first.
+// The others are ordered. Places that accept runs go before those that don't, and among them, avoided ones go last, by the age of
+// their last failure. Then come the executor of the conversation's last turn, free capacity, the preferred tier and the weights.
+// Those are applied by a hash of the run's key, so that runs with the same key stay at the same place. In a tie, this cluster goes
+// first.
 func Decide(in *Input) *Decision {
 	d := newDecision(in)
 	for i := range in.Here.Nodes {
@@ -62,7 +65,7 @@ func Decide(in *Input) *Decision {
 	d.rankByHistory()
 	d.unknown()
 	slices.SortFunc(d.options, (*option).compare)
-	made := &Decision{Placed: d.placed(), agent: in.Here.Agent, route: d.route, passed: d.passedOver()}
+	made := &Decision{Placed: d.placed(), agent: in.Here.Agent, route: d.route, passed: d.passedOver(), missed: d.missed()}
 	if !made.found() {
 		made.Missing = []string{}
 		made.resale = in.Asked.NoResale && d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.Terms != nil })

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/peer/breaker"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -22,8 +23,8 @@ type Input struct {
 	Peers  []Peer
 	// Unmet are paired organisations none of whose nodes has ever answered. They only serve to explain.
 	Unmet []registry.Peer
-	// Avoided says whose circuits are open for the run's tenant and agent, by peering; "" is this cluster.
-	Avoided map[string]bool
+	// Circuits are those for the run's tenant and agent, by peering; "" is this cluster.
+	Circuits map[string]breaker.State
 }
 
 // Here describes this cluster, as seen from one of its nodes.

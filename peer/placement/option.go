@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
@@ -36,9 +37,10 @@ type option struct {
 	draw   float64
 	tie    float64 // decides between nodes of one name, whose draws are equal
 
-	via     *Target // the route's target that has determined the score
-	avoided bool    // its circuit is open
-	home    bool    // it has executed the conversation's last turn
+	via      *Target   // the route's target that has determined the score
+	avoided  bool      // its circuit is open
+	failedAt time.Time // when it last failed a run, if it is avoided
+	home     bool      // it has executed the conversation's last turn
 }
 
 // compare orders options by preference, the best first.
@@ -60,6 +62,7 @@ func (o *option) rank(p *option) int {
 	return cmp.Or(
 		cmp.Compare(max(o.idle, 1), max(p.idle, 1)), // whether they accept runs
 		order(!o.avoided, !p.avoided),
+		o.failedAt.Compare(p.failedAt), // the oldest failure is the most likely to have been repaired
 		order(o.home, p.home),
 		cmp.Compare(o.idle, p.idle),
 		order(!o.second, !p.second),

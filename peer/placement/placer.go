@@ -69,6 +69,8 @@ type Options struct {
 	Circuits *breaker.Set
 	// Monitor, if set, reports the results of the placed runs to Circuits.
 	Monitor *breaker.Monitor
+	// Hurry, if set, has the nodes of a peering polled soon, however long they have been silent.
+	Hurry func(peeringID string)
 	// FreeSlots, if set, returns how many runs each member could start now.
 	FreeSlots func() map[string]int
 }
@@ -189,6 +191,7 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 		made = Decide(in)
 	}
 
+	p.hurryMissed(a, made)
 	made = p.tryAvoided(in, made)
 	made.MaxHops = maxHops
 	return made, nil

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/peer/breaker"
 )
 
 // This file has the effects of a route's on_failure and sticky on the order of the eligible places.
@@ -18,22 +20,56 @@ func (d *decision) rankByHistory() {
 
 	for _, o := range d.options {
 		o.home = d.hasHome() && *d.in.Asked.Home == o.target.PeeringID
-		o.avoided = d.route.Avoids() && d.in.Avoided[o.target.PeeringID]
+
+		circuit := d.circuit(o.target.PeeringID)
+		keepsTurn := o.home && !circuit.Failing && !d.in.Asked.HomeFailed // another user's input may have caused a mark
+		if circuit.Avoided && !keepsTurn {
+			o.avoided = true
+			o.failedAt = circuit.FailedAt
+		}
 
 		if o.local && o.idle == 0 && d.route.Avoids() && d.in.Here.Full {
 			o.idle = 1
 			o.check("live", true, "", "This cluster has no free worker.")
 		}
 		if o.avoided {
-			o.check("live", true, "", "The target is avoided, because it has failed recent runs; it gets only trials, "+
-				"and runs that no other target can take.")
+			o.check("live", true, "", "The target is avoided, because %s; it gets only trials, "+
+				"and runs that no other target can take.", whyAvoided(circuit))
 		}
 
-		unhealthy := o.avoided || o.idle > 1
+		unhealthy := o.idle > 1 || !d.mayTakeOver(circuit)
 		if d.in.Asked.OnlyHealthy && unhealthy {
 			o.check("live", false, "live:"+o.StackID, "The run needs a target that is healthy.")
 		}
 	}
+}
+
+// circuit returns the state of a target's circuit, if the route obeys it.
+func (d *decision) circuit(peeringID string) breaker.State {
+	if !d.route.Avoids() {
+		return breaker.State{}
+	}
+	return d.in.Circuits[peeringID]
+}
+
+func whyAvoided(circuit breaker.State) string {
+	if circuit.Failing {
+		return "it has failed recent runs"
+	}
+	return "its offer is marked"
+}
+
+// mayTakeOver reports whether a run may be given up for a target with this circuit. One passing error
+// must not send a run to a target that may be dead.
+func (d *decision) mayTakeOver(circuit breaker.State) bool {
+	if !circuit.Unproven {
+		return true
+	}
+
+	a := &d.in.Asked
+	executorAvoided := a.Lost != nil && d.circuit(a.Lost.PeeringID).Avoided
+	executorFails := executorAvoided || a.FailedAgain
+	return executorFails && !circuit.Marked && !circuit.Paused
 }
 
 // hasHome reports whether the run prefers the executor of an earlier turn.
@@ -46,10 +82,18 @@ func (d *decision) tierOf(o *option) (tier int) {
 	if d.hasHome() && !o.home {
 		tier++
 	}
-	if o.avoided {
-		tier += 2
+	if !o.avoided {
+		return tier
 	}
-	return tier
+
+	var older []time.Time
+	for _, other := range d.options {
+		isOlder := other.avoided && other.failedAt.Before(o.failedAt)
+		if isOlder && !slices.ContainsFunc(older, other.failedAt.Equal) {
+			older = append(older, other.failedAt)
+		}
+	}
+	return tier + 2*(1+len(older))
 }
 
 // passedOver returns the peerings of the avoided places that would get the run if their own circuit were
@@ -67,8 +111,26 @@ func (d *decision) passedOver() (peeringIDs []string) {
 
 		closed := *o
 		closed.avoided = false
+		closed.failedAt = time.Time{}
 		if o.ok && closed.compare(chosen) < 0 {
 			peeringIDs = append(peeringIDs, peeringID)
+		}
+	}
+	return peeringIDs
+}
+
+// missed returns the peerings of the route's targets that don't respond, if the run goes to an avoided
+// target or replaces one that has failed. The options must be sorted.
+func (d *decision) missed() (peeringIDs []string) {
+	toAvoided := len(d.options) > 0 && d.options[0].avoided
+	if !toAvoided && d.in.Asked.Lost == nil {
+		return nil
+	}
+
+	for _, o := range d.options {
+		silent := o.led && !o.local && o.idle == 3
+		if silent && !slices.Contains(peeringIDs, o.target.PeeringID) {
+			peeringIDs = append(peeringIDs, o.target.PeeringID)
 		}
 	}
 	return peeringIDs

@@ -20,7 +20,7 @@ import (
 type TargetStatus struct {
 	// Organization is the name of the peer, or "" if the target is in this cluster.
 	Organization string
-	// Avoided says that this node ranks the target last, because its runs have failed.
+	// Avoided says that this node ranks the target last, because its runs have failed or its offer is marked.
 	Avoided bool
 	// Unreachable says that none of the target's nodes responds.
 	Unreachable bool
@@ -39,12 +39,12 @@ func (t *Target) Label() string {
 // Status returns what is known about a target of a route, without contacting a peer.
 func (p *Placer) Status(route *Route, t *Target) TargetStatus {
 	if t.SellerTenantID != "" {
-		return TargetStatus{Avoided: p.isAvoided(route, id.OfLocalPeering(t.SellerTenantID, route.TenantID))}
+		return TargetStatus{Avoided: p.isAvoided(route, id.OfLocalPeering(t.SellerTenantID, route.TenantID), nil)}
 	}
 
 	if members := p.membersOf(t); len(members) > 0 || t.Local {
 		responds := slices.ContainsFunc(members, func(n Node) bool { return !n.Silent })
-		return TargetStatus{Avoided: p.isAvoided(route, ""), Unreachable: !responds && !t.Local}
+		return TargetStatus{Avoided: p.isAvoided(route, "", nil), Unreachable: !responds && !t.Local}
 	}
 
 	nodes := p.admittedNodesOf(t)
@@ -60,21 +60,29 @@ func (p *Placer) Status(route *Route, t *Target) TargetStatus {
 
 	return TargetStatus{
 		Organization: nodes[0].Organization,
-		Avoided:      p.isAvoided(route, nodes[0].PeeringID),
+		Avoided:      p.isAvoided(route, nodes[0].PeeringID, offers),
 		Unreachable:  !slices.ContainsFunc(nodes, func(n registry.Peer) bool { return n.Reachable }),
 		Unavailable:  slices.ContainsFunc(offers, isMarked),
 	}
 }
 
-// isAvoided reports whether a route avoids the target with a peering, for any agent that it matches.
-func (p *Placer) isAvoided(route *Route, peeringID string) bool {
+// isAvoided reports whether a route avoids the target with a peering, for any agent that it matches. A
+// circuit learns that a mark has ended only with the next run, so offers has the target's latest report.
+func (p *Placer) isAvoided(route *Route, peeringID string, offers []registry.OfferSummary) bool {
 	if !route.Avoids() {
 		return false
 	}
 
 	for _, open := range p.o.Circuits.Avoided(route.TenantID) {
 		matches := route.Match.AgentID == "" || route.Match.AgentID == open.AgentID
-		if matches && open.PeeringID == peeringID {
+		if !matches || open.PeeringID != peeringID {
+			continue
+		}
+
+		markHasEnded := slices.ContainsFunc(offers, func(o registry.OfferSummary) bool {
+			return o.TenantID == open.TenantID && o.AgentID == open.AgentID && o.Unavailable != nil && !*o.Unavailable
+		})
+		if !markHasEnded || p.o.Circuits.State(open).Failing {
 			return true
 		}
 	}

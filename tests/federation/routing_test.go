@@ -65,8 +65,8 @@ func TestRouting_Put(t *testing.T) {
 }
 
 // brokenSeller is a market whose buyer runs the agent itself only if its seller can't.
-func brokenSeller(t *testing.T, sellersBinary, action string) *market {
-	m := pairOf(t, suite.Binary(t), sellersBinary, 1).market(t)
+func brokenSeller(t *testing.T, buyersBinary, sellersBinary, action string) *market {
+	m := pairOf(t, buyersBinary, sellersBinary, 1).market(t)
 	m.offerPriced(t, "--per-run", "0.25", "--repeatable")
 	putAgent(t, m.buyer, pricedAgent, offeredAgent{Description: "Stands in."})
 	m.seller.Want(t, 200, "PUT", "/v1/agents/"+pricedAgent, `{"agent":{"model_ref":"retired/model"}}`)
@@ -79,12 +79,20 @@ func brokenSeller(t *testing.T, sellersBinary, action string) *market {
 // Avoiding and replacing need nothing of the seller.
 func TestRouting_ReleasedSeller(t *testing.T) {
 	t.Parallel()
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	routesAroundSeller(t, suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease))
+}
 
+// A buyer of the latest release still recognises the failures of this one.
+func TestRouting_ReleasedBuyer(t *testing.T) {
+	t.Parallel()
+	routesAroundSeller(t, harness.ReleasedBinary(t, harness.LatestRelease), suite.Binary(t))
+}
+
+func routesAroundSeller(t *testing.T, buyersBinary, sellersBinary string) {
 	for _, action := range []string{"avoid", "replace"} {
 		t.Run(action, func(t *testing.T) {
 			t.Parallel()
-			m := brokenSeller(t, released, action)
+			m := brokenSeller(t, buyersBinary, sellersBinary, action)
 
 			sent := 0
 			avoided := harness.Poll(bound, 100*time.Millisecond, func() bool {

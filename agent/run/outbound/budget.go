@@ -59,26 +59,18 @@ func errCapTooHigh(refusal fault.Error, limit int64) error {
 	return &refusal
 }
 
-// reasonReserved marks the refusal of a target for which only reservations leave no room.
-const reasonReserved = "budget_reserved"
-
 func reservedAt(t *run.Target, why *fault.Error) run.Refusal {
-	return run.Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Reason: reasonReserved}
+	return run.Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Reason: run.ReasonBudgetReserved}
 }
 
 // awaitBudget moves on to the next target, which may be cheaper. Once that has led nowhere, it
 // returns why, so that the relay waits and nothing is written.
 func (c *Commands) awaitBudget(tx storage.Tx, st *state.State, f *run.Forwarding, why *fault.Error, eventID string) error {
-	if awaitsBudget(f) && f.Refusals[f.Next].Reason == reasonReserved {
+	if f.AwaitsBudget() && f.Refusals[f.Next].Reason == run.ReasonBudgetReserved {
 		return why
 	}
 
 	f.OfferID = eventID // so that a retry of the command is recognised
 	recordRefusal(f, reservedAt(f.Target(), why))
 	return c.proceed(tx, st, f, eventID)
-}
-
-// awaitsBudget reports whether a held run was last kept back by reservations in the buyer's budgets.
-func awaitsBudget(f *run.Forwarding) bool {
-	return f.LastRefusal != nil && f.LastRefusal.Reason == reasonReserved
 }

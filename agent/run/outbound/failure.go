@@ -129,10 +129,17 @@ func withError(body []byte, why *payload.Error) (json.RawMessage, error) {
 // replacement. The caller must have passed on no text of the run.
 func (s *Service) Abandon(ctx context.Context, l run.Lease, attempt, last uint64) (replaced bool, err error) {
 	unanswered := false
+	why := modelFailed
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		st, f, err := readRelayed(r, l)
-		if err == nil && st.Sequence == last {
-			unanswered, err = mayAbandon(r, st, f)
+		if err != nil || st.Sequence != last {
+			return err
+		}
+
+		var failedCalls int
+		unanswered, failedCalls, err = mayAbandon(r, st, f)
+		if failedCalls > 1 {
+			why = modelFailedAgain
 		}
 		return err
 	})
@@ -140,7 +147,7 @@ func (s *Service) Abandon(ctx context.Context, l run.Lease, attempt, last uint64
 		return false, err
 	}
 
-	plan, err := s.planReplacement(ctx, l, modelFailed)
+	plan, err := s.planReplacement(ctx, l, why)
 	if err != nil || plan == nil || plan.Obstacle != "" {
 		return false, err
 	}
@@ -156,31 +163,33 @@ func (s *Service) Abandon(ctx context.Context, l run.Lease, attempt, last uint64
 // mayAbandon reports whether giving a run up takes nothing from its executor and costs its buyer nothing:
 // no call has succeeded, and no model has produced text. A conversation doesn't leave its executor
 // because of a single failed call.
-func mayAbandon(r storage.Reader, st *state.State, f *run.Forwarding) (bool, error) {
+func mayAbandon(r storage.Reader, st *state.State, f *run.Forwarding) (may bool, failedCalls int, err error) {
 	t := f.Target()
 	free := t.Settlement || !t.Terms.Priced() // without that feature, a lost run costs its cap
 	if !free || st.Status.Final() || st.OutputTokens > 0 || st.Sequence > maxUnanswered {
-		return false, nil
+		return false, 0, nil
 	}
 
-	achieved, calls := false, 0
-	err := st.ReadEvents(r, 1, st.Sequence, func(v *event.View) error {
+	achieved := false
+	err = st.ReadEvents(r, 1, st.Sequence, func(v *event.View) error {
 		switch event.Type(v.Type) {
 		case event.ModelCompleted:
 			call := history.DecodePayload[payload.ModelCompleted](v)
 			achieved = achieved || call.Error == nil || call.StreamedText || call.Lost
-			calls++
+			if (run.Blame{}).OnExecutor(event.ModelCompleted, v.Payload) {
+				failedCalls++
+			}
 		case event.ToolCallRequested:
 			achieved = true
 		}
 		return nil
 	})
 	if err != nil || achieved {
-		return false, err
+		return false, 0, err
 	}
 
 	atHome := !t.Moved && slices.ContainsFunc(f.Targets, func(other run.Target) bool { return other.Moved })
-	return !atHome || calls > 1, nil
+	return !atHome || failedCalls > 1, failedCalls, nil
 }
 
 // reasonKept is the details.reason with which evalAbandon leaves a run to its executor.

@@ -156,7 +156,7 @@ func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err err
 		case err != nil:
 			return err
 		}
-		if awaitsBudget(f) {
+		if f.AwaitsBudget() {
 			f.LastRefusal = nil
 		}
 		if f.Redaction = a.Redaction; f.Salt != nil {
@@ -360,7 +360,7 @@ func recordRefusal(f *run.Forwarding, why run.Refusal) bool {
 
 // errNotTaken says that nobody took the run before its deadline.
 func errNotTaken(f *run.Forwarding, st *state.State) *fault.Error {
-	if awaitsBudget(f) {
+	if f.AwaitsBudget() {
 		e := fault.New(fault.RateLimited, "The run could not start before its deadline. %s", f.LastRefusal.Message)
 		return withRefusals(f, e.With("limit", quota.ReservedLimit))
 	}

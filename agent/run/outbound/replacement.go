@@ -350,9 +350,10 @@ type replacementPlan struct {
 type cause int
 
 const (
-	peerLost    cause = iota
-	runFailed         // the executor has reported that
-	modelFailed       // the executor would go on retrying
+	peerLost         cause = iota
+	runFailed              // the executor has reported that
+	modelFailed            // the executor would go on retrying
+	modelFailedAgain       // likewise, after more than one failed call
 )
 
 // planReplacement places the replacement of a run that is about to end. It returns nil if the run's route
@@ -377,7 +378,7 @@ func (s *Service) planReplacement(ctx context.Context, l run.Lease, why cause) (
 			return nil
 		}
 
-		if home, err = query.LastExecutor(r, st.TenantID, st.AgentID, st.Previous); err != nil {
+		if home, _, err = query.LastExecutor(r, st.TenantID, st.AgentID, st.Previous); err != nil {
 			return err
 		}
 		a, err = service.ReadAssignment(r, st)
@@ -406,7 +407,8 @@ func (s *Service) planReplacement(ctx context.Context, l run.Lease, why cause) (
 func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forwarding, home *string, why cause) (*run.Forwarding, error) {
 	asked := run.Placing{
 		Auth: &a.Auth, AgentID: a.AgentID, Request: &a.Request, Hops: f.Hops + 1, Lost: f.Target(),
-		RunID: a.RunID, Home: home, OnlyHealthy: why == modelFailed,
+		RunID: a.RunID, Home: home, OnlyHealthy: why == modelFailed || why == modelFailedAgain,
+		FailedAgain: why == modelFailedAgain,
 	}
 	if r := f.Failover.Restrictions; r != nil {
 		asked.Selector, asked.Features, asked.StepsAt = r.Selector, r.Features, r.StepsAt

@@ -7,9 +7,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -39,18 +38,17 @@ func (r Result) orLater(at time.Time, e *payload.Error) Result {
 // Failures are the latest results in an agent's recent runs, on all nodes.
 type Failures struct {
 	Model Result
-	Tools map[string]Result
+	// ModelMarks says that the buyer is in the audience of the failure in Model.
+	ModelMarks bool
+	Tools      map[string]Result
 	// Outside is that of a run that depended on a tool worker or a supplier.
 	Outside Result
 	// Unanswered is nil unless the model has answered none of the buyer's last runs.
 	Unanswered *Unanswered
 }
 
-// Purchase names an agent, and a buyer that uses it through a peering.
-type Purchase struct{ TenantID, AgentID, PeeringID, BuyerID string }
-
 // RecentFailures returns what an agent's recent runs say about its ability to serve a buyer. A failure that
-// an input may have caused counts only in the runs of that buyer or, for a tool, of its peering.
+// an input may have caused counts only in the runs of that buyer.
 func (s *Service) RecentFailures(ctx context.Context, p Purchase) (*Failures, error) {
 	scan := &failureScan{Purchase: p, found: Failures{Tools: make(map[string]Result)}}
 	err := s.store.View(ctx, storage.Read{}, scan.read)
@@ -95,18 +93,29 @@ func (s *failureScan) readRun(r storage.Reader, entry string, recent bool) error
 		return nil
 	}
 
-	_, in, _ := st.InboundRoot(r)
-	ofPeering := in != nil && in.PeeringID == s.PeeringID
+	var origin *run.Origin
+	if _, in, _ := st.InboundRoot(r); in != nil {
+		origin = &in.Origin
+	}
 	passedOn := st.Remote.ToPeer()
 
 	var use modelUse
 	first := max(st.Sequence, recentEvents) - recentEvents + 1
 	err := event.Read(r, s.TenantID, runID, first, st.Sequence, func(_ uint64, raw []byte) bool {
-		if v, err := event.Scan(raw); err == nil {
-			use.add(&v)
-			if recent {
-				s.found.add(&v, ofPeering, passedOn)
-			}
+		v, err := event.Scan(raw)
+		t := event.Type(v.Type)
+		if err != nil || !hasEvidence(t) {
+			return true
+		}
+
+		at, _ := time.Parse(time.RFC3339, string(v.Time))
+		found := EvidenceOf(t, v.Payload, Circumstances{PassedOn: passedOn, Ending: isEnding(st, at)})
+
+		use.add(t, at, found)
+
+		ofThisHost := t.Final() || !passedOn
+		if recent && ofThisHost {
+			s.found.add(t, at, found, s.Among(found.Marks, origin))
 		}
 		return true
 	})
@@ -116,26 +125,37 @@ func (s *failureScan) readRun(r storage.Reader, entry string, recent bool) error
 
 	s.called = s.called || st.Summary.ModelCalls > 0
 	s.answered = s.answered || use.answered
-	if ofPeering && in.BuyerID() == s.BuyerID {
+	if s.Among(ItsBuyer, origin) {
 		s.streak.add(use)
 	}
 	return nil
 }
 
-func (f *Failures) add(v *event.View, own, passedOn bool) {
-	at, _ := time.Parse(time.RFC3339, string(v.Time))
-	p := history.DecodePayload[struct {
-		ToolID      string         `json:"tool_id"`
-		Error       *payload.Error `json:"error"`
-		Unreachable bool           `json:"unreachable"`
-	}](v)
-	switch t, e := event.Type(v.Type), p.Error; {
-	case t == event.RunCompleted, t == event.RunFailed && own && (p.Unreachable || passedOn && e != nil && e.Code == fault.Unavailable):
-		f.Outside = f.Outside.orLater(at, e)
-	case passedOn:
-	case t == event.ModelCompleted && (e == nil || e.Cause() == "" && e.Code != fault.Conflict && !e.RunTimedOut() && !event.CallersLimit(e.Details)):
-		f.Model = f.Model.orLater(at, e)
-	case t == event.ToolCallCompleted && (e == nil || e.OfTool() && (own || e.Undelivered())):
-		f.Tools[p.ToolID] = f.Tools[p.ToolID].orLater(at, e)
+func hasEvidence(t event.Type) bool {
+	return t == event.ModelCompleted || t == event.ToolCallCompleted || t == event.RunCompleted || t == event.RunFailed
+}
+
+// isEnding reports whether a run had been canceled by a time, or had reached its deadline.
+func isEnding(st *state.State, at time.Time) bool {
+	canceled := st.CancelMS != 0 && at.UnixMilli() >= st.CancelMS
+	return canceled || at.UnixMilli() >= st.EndMS()
+}
+
+// add takes the evidence of one event. marks says that the buyer is in its audience.
+func (f *Failures) add(t event.Type, at time.Time, found Evidence, marks bool) {
+	succeeded := found.Error == nil
+
+	switch {
+	case t == event.ModelCompleted:
+		counts := succeeded || found.OfModel
+		if counts && !at.Before(f.Model.At) {
+			f.Model = Result{at, found.Error}
+			f.ModelMarks = marks
+		}
+	case !succeeded && !marks:
+	case t == event.ToolCallCompleted:
+		f.Tools[found.ToolID] = f.Tools[found.ToolID].orLater(at, found.Error)
+	default:
+		f.Outside = f.Outside.orLater(at, found.Error)
 	}
 }

@@ -6,7 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -18,7 +21,7 @@ const maxContextBytes = 16 << 20
 // PlacedRun says where a run was executed, and with what result.
 type PlacedRun struct {
 	AgentID string
-	// Target is where the run was executed, or was sent to. Only a forwarded run has a RouteID.
+	// Target is where the run was executed, or the last one that was tried. Only a forwarded run has a RouteID.
 	Target run.Target
 	Status run.Status
 	// CompletedAt is meaningful only if the status is final.
@@ -61,7 +64,7 @@ func (s *Service) ReadPlaced(
 
 // Walk visits the runs that were created at from or later, newest first, until visit returns false or
 // limit runs have been examined. agentID, if set, selects the runs of one agent. Walk leaves out tests,
-// unreadable runs, and runs that no target has been offered.
+// unreadable runs, and runs that the tenant's own budget or policy has kept from starting.
 func (p *Placements) Walk(agentID string, from time.Time, limit int, visit func(*PlacedRun) (bool, error)) error {
 	prefix := state.ListPrefix(p.tenantID)
 	if agentID != "" {
@@ -126,13 +129,33 @@ func (p *Placements) read(k state.Keys) (*PlacedRun, error) {
 	}
 
 	f, err := state.ReadForwarding(p.snapshot, k)
-	if err != nil || f.Phase == run.Held {
+	if err != nil {
+		return nil, err
+	}
+
+	if kept, err := keptByOrigin(p.snapshot, st, f); kept || err != nil {
 		return nil, err
 	}
 
 	placed.Target = *f.Target()
 	placed.Target.RouteID = f.RouteID
 	return placed, nil
+}
+
+// keptByOrigin reports whether the tenant's own budget or policy, and no target, has kept a run from starting.
+func keptByOrigin(r storage.Reader, st *state.State, f *run.Forwarding) (kept bool, err error) {
+	if f.Phase != run.Held {
+		return false, nil
+	}
+	if st.Status != run.Failed {
+		return f.AwaitsBudget(), nil
+	}
+
+	err = st.ReadEvents(r, st.Sequence, st.Sequence, func(v *event.View) error {
+		kept = history.DecodePayload[payload.RunFailed](v).Error.Details["peer"] == nil
+		return nil
+	})
+	return kept, err
 }
 
 // Context returns what routes match in a run. It returns nil if the run's record is unreadable, or if

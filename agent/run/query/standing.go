@@ -1,13 +1,17 @@
 package query
 
 import (
+	"bytes"
 	"context"
 	"math"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -86,7 +90,12 @@ func BlameOf(st *state.State, f *run.Forwarding) run.Blame {
 func isWorking(r storage.Reader, st *state.State) (bool, error) {
 	switch st.Phase() {
 	case state.Active, state.AwaitingModel:
-		return true, nil
+		if st.Remote.ToPeer() {
+			return true, nil
+		}
+
+		limited, err := awaitsOwnLimit(r, st)
+		return !limited, err
 	case state.AwaitingTurn, state.AwaitingSlot:
 		return false, nil
 	}
@@ -113,4 +122,38 @@ func isWorking(r storage.Reader, st *state.State) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// awaitsOwnLimit reports whether a budget or a quota of its tenant keeps back the next call of a run that
+// is executed here. A short wait for a budget isn't recorded, unlike the other waits of a worker
+// between two steps.
+func awaitsOwnLimit(r storage.Reader, st *state.State) (bool, error) {
+	refused := false
+	openSteps := make(map[string]bool)
+
+	first := max(st.Sequence, recentEvents) - recentEvents + 1
+	err := st.ReadEvents(r, first, st.Sequence, func(v *event.View) error {
+		switch event.Type(v.Type) {
+		case event.StepStarted:
+			openSteps[string(v.StepID)] = true
+		case event.StepCompleted:
+			delete(openSteps, string(v.StepID))
+		case event.ModelRequested:
+			openSteps[string(v.StepID)] = true // a step with many retries may have started earlier
+			refused = false
+		case event.ModelCompleted:
+			mayBeLimited := bytes.Contains(v.Payload, []byte(fault.RateLimited)) // most are long answers
+			refused = mayBeLimited && history.DecodePayload[payload.ModelCompleted](v).Error.OfHostsLimit()
+		}
+		return nil
+	})
+
+	hasWorker := st.Phase() == state.Active && st.Session != ""
+	betweenSteps := hasWorker && len(openSteps) == 0
+	if err != nil || refused || !betweenSteps {
+		return refused, err
+	}
+
+	waiting, err := readWaitsFor(r, st, new(run.Placement))
+	return waiting == nil || waiting.For == run.ForQuota, err
 }

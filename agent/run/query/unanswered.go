@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -28,31 +26,17 @@ type modelUse struct {
 	limitedAt time.Time
 }
 
-func (u *modelUse) add(v *event.View) {
-	if event.Type(v.Type) == event.RunFailed && u.limitedAt.After(u.failedAt) {
+func (u *modelUse) add(t event.Type, at time.Time, found Evidence) {
+	switch {
+	case t == event.RunFailed && u.limitedAt.After(u.failedAt):
 		u.failedAt = u.limitedAt
-	}
-	if event.Type(v.Type) != event.ModelCompleted {
-		return
-	}
-
-	call := history.DecodePayload[struct {
-		Error     *payload.Error `json:"error"`
-		RetryInMS *int64         `json:"retry_in_ms"`
-		Route     *struct{}      `json:"route"`
-	}](v)
-	at, _ := time.Parse(time.RFC3339, string(v.Time))
-	repeatedAtOnce := call.RetryInMS != nil && *call.RetryInMS == 0 // as at another member
-
-	switch e := call.Error; {
-	case e == nil:
+	case t != event.ModelCompleted:
+	case found.Error == nil:
 		u.answered = true
-	case e.Cause() != "" || event.CallersLimit(e.Details):
-	case e.Code == fault.RateLimited:
+	case !found.Unanswered:
+	case found.Error.Code == fault.RateLimited:
 		u.limitedAt = at
-	case repeatedAtOnce:
-	case e.RunTimedOut() && call.Route == nil: // the time was up before the model was called
-	case e.Code == fault.Unavailable || e.Code == fault.Timeout:
+	default:
 		u.failedAt = at
 	}
 }

@@ -86,7 +86,7 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 	return nil
 }
 
-// addEarlierRuns sets the fields New and Home of asked.
+// addEarlierRuns sets the fields New, Home and HomeFailed of asked.
 func (s *Service) addEarlierRuns(ctx context.Context, asked *run.Placing, a *CreateArgs, meta *run.Meta) error {
 	asked.New = true
 	if a.Conversation == nil && a.Peer == "" {
@@ -108,7 +108,7 @@ func (s *Service) addEarlierRuns(ctx context.Context, asked *run.Placing, a *Cre
 			asked.New = fault.Is(err, fault.NotFound)
 		}
 
-		asked.Home, err = query.LastExecutor(r, a.TenantID, a.AgentID, lastTurn)
+		asked.Home, asked.HomeFailed, err = query.LastExecutor(r, a.TenantID, a.AgentID, lastTurn)
 		return err
 	})
 }

@@ -106,7 +106,7 @@ func (h *check) modelFails(
 	}
 	allFailed := !slices.ContainsFunc(candidates, mayAnswer)
 	failedAsDefined := agentFailed && last.At.After(changedAt)
-	noAnswerSince := failedAsDefined && last.Error.Code == fault.Unavailable && outcome.At.IsZero() // as after a restart
+	noAnswerSince := failedAsDefined && recent.ModelMarks && outcome.At.IsZero() // as after a restart
 	return allFailed || noAnswerSince, nil
 }
 

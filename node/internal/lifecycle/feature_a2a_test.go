@@ -82,6 +82,9 @@ func (w *world) serveOutside(o *org, r *http.Request) (*http.Response, error) {
 		if r.Header.Get(closesHeader) != "" && r.Method == http.MethodPost {
 			return nil, io.ErrUnexpectedEOF
 		}
+		if response, err := poisonedResponse(r, body); response != nil || err != nil {
+			return response, err
+		}
 		w.observe(func(at moment) { w.onReceived(received{at, o, r.URL, r.Header, body}) })
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}

@@ -129,6 +129,9 @@ func (p *process) Do(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if response, err := poisonedResponse(r, body); response != nil || err != nil {
+		return response, err
+	}
 	p.org.w.observe(func(at moment) { p.org.w.onReceived(received{at, p.org, r.URL, r.Header, body}) })
 	status, _ := strconv.Atoi(r.URL.Query().Get("status"))
 	delay, _ := time.ParseDuration(r.URL.Query().Get("delay"))

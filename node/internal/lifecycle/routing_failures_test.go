@@ -239,11 +239,12 @@ func TestRouting_NoFreeAnswer(t *testing.T) {
 // Without a healthy target for the replacement, the seller may retry.
 func TestRouting_SellerRetries(t *testing.T) {
 	for name, spoil := range map[string]func(*routingMarket, *party){
-		"the fallback is avoided": func(m *routingMarket, fallback *party) {
+		"the fallback is avoided and marked": func(m *routingMarket, fallback *party) {
 			fallback.model.set(returns500)
 			m.edit(onFailure("avoid"), 0, 1)
 			m.steady(3)
 			m.edit(onFailure("replace"), 1, 0)
+			<-time.After(markArrives)
 		},
 		"the fallback is unreachable": func(_ *routingMarket, fallback *party) {
 			fallback.org.uplink.Load().cut()

@@ -3,6 +3,8 @@
 package lifecycle_test
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,6 +17,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // The tests of routing have a market in virtual time, in which acme buys one agent from several sellers.
@@ -43,7 +46,45 @@ const (
 	breaksOff    modelFault = "breaks off its answers"
 	failsOnce    modelFault = "returns 500 once, after a moment"
 	failsResults modelFault = "fails after a tool call"
+	pauses       modelFault = "asks for a pause"
+	filters      modelFault = "filters prompts like Azure"
+	flags        modelFault = "flags prompts like OpenAI"
 )
+
+// These words in an input make a healthy model, tool or outside agent fail.
+const (
+	crashesModel  = "crashes-the-model"
+	dropsModel    = "drops-the-connection"
+	filteredWords = "is-filtered"
+	flaggedWords  = "is-flagged"
+	crashesTool   = "crashes-the-tool"
+	crashesAgent  = "crashes-the-agent"
+	failsAgent    = "fails-the-agent"
+	slowAnswer    = "takes-25-seconds"
+)
+
+// poisonedResponse returns the response of a tool or an outside agent whose request makes it fail. For
+// other requests it returns nil and no error, after any delay that they ask for.
+func poisonedResponse(r *http.Request, body []byte) (*http.Response, error) {
+	response := httptest.NewRecorder()
+
+	switch {
+	case bytes.Contains(body, []byte(slowAnswer)):
+		retry.Wait(r.Context(), nil, 25*time.Second)
+		return nil, r.Context().Err()
+	case bytes.Contains(body, []byte(crashesTool)), bytes.Contains(body, []byte(crashesAgent)):
+		response.WriteHeader(http.StatusInternalServerError)
+	case bytes.Contains(body, []byte(failsAgent)):
+		var request struct{ ID json.RawMessage }
+		_ = json.Unmarshal(body, &request) // the node has encoded it
+
+		response.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(response, `{"jsonrpc":"2.0","id":%s,"error":{"code":-32603,"message":"Internal error"}}`, request.ID)
+	default:
+		return nil, nil
+	}
+	return response.Result(), nil
+}
 
 // faultyModel is the model server of one tenant, which chats like the built-in model.
 type faultyModel struct {
@@ -77,6 +118,14 @@ func (m *faultyModel) take(body []byte) modelFault {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.requests = append(m.requests, string(body))
+
+	for words, fault := range map[string]modelFault{
+		crashesModel: returns500, dropsModel: closes, filteredWords: filters, flaggedWords: flags,
+	} {
+		if bytes.Contains(body, []byte(words)) {
+			return fault
+		}
+	}
 
 	switch {
 	case m.fault == failsHalf && m.random.IntN(2) == 0:
@@ -112,6 +161,17 @@ func (m *faultyModel) serve(r *http.Request, body []byte) (*http.Response, error
 		return refuse(http.StatusTooManyRequests, "insufficient_quota")
 	case rejects:
 		return refuse(http.StatusBadRequest, "content_filter")
+	case pauses:
+		response.Header().Set("Retry-After", "6")
+		return refuse(http.StatusTooManyRequests, "rate_limit_exceeded")
+	case filters:
+		response.WriteHeader(http.StatusBadRequest)
+		fmt.Fprint(response, `{"error":{"message":"Filtered.","type":null,"param":"prompt","code":"content_filter","status":400}}`)
+		return response.Result(), nil
+	case flags:
+		response.WriteHeader(http.StatusBadRequest)
+		fmt.Fprint(response, `{"error":{"message":"Invalid prompt.","type":"invalid_request_error","code":"invalid_prompt"}}`)
+		return response.Result(), nil
 	case closes:
 		return nil, io.ErrUnexpectedEOF
 	case breaksOff:
@@ -214,8 +274,9 @@ func (m *routingMarket) pair(buyer, seller *party) {
 
 func (m *routingMarket) offer(seller, buyer *party, feeUSD float64) {
 	_, err := seller.org.operator.AddOffer(m.w.ctx(), client.NewOffer{
-		TenantID: seller.tenantID, AgentID: routedAgentID, Organization: buyer.org.name, Stream: new(true),
-		Terms: &client.Terms{PerRunUSD: feeUSD, Subcontracts: true, Repeatable: true},
+		TenantID: seller.tenantID, AgentID: routedAgentID, Organization: buyer.org.name, PartnerTenantID: buyer.tenantID,
+		Stream: new(true),
+		Terms:  &client.Terms{PerRunUSD: feeUSD, Subcontracts: true, Repeatable: true},
 	})
 	m.w.must(err)
 }
