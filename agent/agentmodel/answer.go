@@ -22,7 +22,6 @@ import (
 	"github.com/nexixai/agentos/internal/sse"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
-	"github.com/nexixai/agentos/storage"
 )
 
 // ErrInterrupted says that this node can't follow the run any further. The connection has to be cut
@@ -158,6 +157,9 @@ func (a *answer) follow(ctx context.Context) error {
 			_, err = a.end(ctx)
 			return err
 		}
+		if a.r.WaitsEnded() {
+			return a.followStored(ctx, cursor)
+		}
 		if err := a.tick(ctx); err != nil {
 			return err
 		}
@@ -167,10 +169,6 @@ func (a *answer) follow(ctx context.Context) error {
 
 // tick does what is due periodically while the call is open.
 func (a *answer) tick(ctx context.Context) error {
-	if err := a.checkContinued(ctx); err != nil {
-		return err
-	}
-
 	now := time.Now()
 	if now.Sub(a.authorized) >= reauthorizeEvery {
 		a.authorized = now
@@ -185,19 +183,23 @@ func (a *answer) tick(ctx context.Context) error {
 	return a.run.AnswerProbe(ctx)
 }
 
-// checkContinued returns errNotContinued if the run is unfinished, and nobody is left to continue it.
-// A run that has just ended is followed to its end.
-func (a *answer) checkContinued(ctx context.Context) error {
-	if !a.r.WaitsEnded() {
-		return nil
+// followStored is the rest of follow if nobody is left to continue the run. The last step of this node's
+// workers may have ended it, or asked a person.
+func (a *answer) followStored(ctx context.Context, cursor *event.Cursor) error {
+	ended, err := a.catchUp(ctx, cursor)
+	if err != nil {
+		return err
+	}
+	if ended {
+		_, err = a.end(ctx)
+		return err
 	}
 
-	stored := storage.Read{Consistency: storage.Stale} // the node may have no quorum
-	r, _, err := a.s.Queries.Get(ctx, stored, a.r.Actor.Auth.TenantID, a.RunID())
-	if err != nil || !r.Status.Final() {
-		return errNotContinued
+	rests, err := a.askPerson(ctx)
+	if err != nil || rests {
+		return err
 	}
-	return nil
+	return errNotContinued
 }
 
 // catchUp reads what has happened before the call was attached, and reports whether the run has ended.

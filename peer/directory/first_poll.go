@@ -3,10 +3,17 @@ package directory
 import (
 	"context"
 	"time"
+
+	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/peer/trust"
 )
 
-// loadTimeout limits AwaitLoaded, so that unreadable peerings don't stop runs that could stay here.
-const loadTimeout = 2 * time.Second
+const (
+	// loadTimeout limits AwaitLoaded, so that unreadable peerings don't stop runs that could stay here.
+	loadTimeout = 2 * time.Second
+	// tunnelInterval is how often a first poll looks for the peer's tunnel.
+	tunnelInterval = 100 * time.Millisecond
+)
 
 // AwaitLoaded returns once the directory has the peerings and reports that this node's store had at
 // its start. Until then, a peer that isn't listed may merely not have been read yet.
@@ -40,4 +47,24 @@ func (r *relation) firstPolls(address string) (pending []*poller) {
 		}
 	}
 	return pending
+}
+
+// expectsTunnel reports whether this is the first poll of a known peer that only dials out. Such a peer
+// can't answer before it has noticed this node's start, and has opened its tunnel again.
+func (p *poller) expectsTunnel() bool {
+	p.d.mu.Lock()
+	defer p.d.mu.Unlock()
+
+	return p.last == nil && p.address == trust.TunnelAddress && len(p.r.reports) > 0
+}
+
+// awaitTunnel repeats an exchange that has failed with err, until one succeeds or the deadline has passed.
+func (p *poller) awaitTunnel(ctx context.Context, deadline time.Time, err error) (*answer, error) {
+	for time.Until(deadline) > tunnelInterval && retry.Wait(ctx, nil, tunnelInterval) {
+		var a *answer
+		if a, err = p.exchange(ctx, exchangeTimeout); err == nil {
+			return a, nil
+		}
+	}
+	return nil, err
 }

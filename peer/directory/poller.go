@@ -142,6 +142,8 @@ func (p *poller) poll(ctx context.Context) (*answer, error) {
 
 	switch {
 	case err == nil:
+	case p.expectsTunnel():
+		return p.awaitTunnel(ctx, began.Add(exchangeTimeout), err)
 	case p.d.o.Resumed().After(began): // this process was stopped meanwhile
 		return p.exchange(ctx, exchangeTimeout)
 	case wasReachable && time.Since(began) >= exchangeTimeout: // the link now opens a new connection

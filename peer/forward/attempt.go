@@ -265,8 +265,10 @@ func (r *relay) passOver(peer *registry.Peer) bool {
 	}
 	r.unavailableNodes = append(r.unavailableNodes, peer.StackID)
 
+	region := r.run.Auth.PolicyContext.Region
 	return slices.ContainsFunc(r.f.nodes(r.run.Target()), func(other registry.Peer) bool {
-		return other.Ready && !r.passedOver(other)
+		inRegion := region == "" || other.Region == region
+		return other.Ready && inRegion && !r.passedOver(other)
 	})
 }
 

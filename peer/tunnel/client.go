@@ -25,9 +25,10 @@ import (
 )
 
 const (
-	// The pause between two attempts to open a tunnel grows from minPause to maxPause.
+	// The pause between two attempts to open a tunnel grows from minPause to maxPause. A peer that has
+	// just started holds its runs for five seconds while it waits for the tunnel.
 	minPause = 100 * time.Millisecond
-	maxPause = 10 * time.Second
+	maxPause = 3 * time.Second
 	// checkInterval is how often a tunnel is checked for a reason to replace it.
 	checkInterval = 250 * time.Millisecond
 	// drainTimeout is how long the streams of an outdated tunnel may continue.

@@ -49,9 +49,9 @@ func companyOf(t *testing.T, binary string, o *office, name string, members int,
 	admin.Want(t, 201, "PUT", "/v1/admin/backends/office",
 		harness.JSON(`{"backend":{"kind":"vllm","url":"%s/%s/v1"},"tenants":[%q]}`, o.URL, name, c.tenant.ID))
 
-	c.tenant.Want(t, 201, "PUT", "/v1/tools/tool.pay", harness.JSON(`{"tool":{"kind":"http","timeout_ms":120000,
+	c.tenant.Want(t, 201, "PUT", "/v1/tools/tool.pay", harness.JSON(`{"tool":{"kind":"http",
 		"input_schema":{"type":"object","required":["order"],"properties":{"order":{"type":"string"}}},
-		"config":{"url":"%s/%s/pay"}}}`, o.URL, name))
+		"config":{"timeout_ms":120000,"url":"%s/%s/pay"}}}`, o.URL, name))
 	c.putAgent(t, clerk, "tool.pay")
 
 	for caller, called := range map[string]string{manager: clerk, broker: sold} {

@@ -18,7 +18,14 @@ func TestOutage_PaymentInDoubt(t *testing.T) {
 		grace   = 15 * time.Second // for which the store leaves an overdue run to its worker
 	)
 
-	acme := newCompany(t, newOffice(t), "acme", 1)
+	o := newOffice(t)
+	acme, globex := newCompany(t, o, "acme", 1), newCompany(t, o, "globex", 1)
+	acme.buyFrom(t, globex)
+
+	// The seller's agent waits for a child run of its own, which pays.
+	globex.tenant.Want(t, 200, "PUT", "/v1/agents/"+sold,
+		`{"agent":{"description":"Settles an order.","model_ref":"office/clerk","tool_ids":["tool.agt_clerk"]}}`)
+
 	options := fmt.Sprintf(`"run_options":{"timeout_ms":%d}`, timeout.Milliseconds())
 
 	sibling := acme.begin(t, 0, clerk, secondPayment, options)
@@ -32,6 +39,7 @@ func TestOutage_PaymentInDoubt(t *testing.T) {
 		"a payment with a sibling":   sibling,
 		"the payment of a child run": acme.begin(t, 0, manager, payment, options),
 	}
+	inDoubt["a payment below a bought run"] = acme.begin(t, 0, broker, payment, options)
 	certain := map[string]job{
 		"a first model call":            acme.begin(t, 0, clerk, firstModelCall, options),
 		"a model call after payment":    acme.begin(t, 0, clerk, secondModelCall, options),

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -80,5 +81,27 @@ func TestStart_SilentPrimary(t *testing.T) {
 	j := acme.begin(t, 0, sold, "")
 	if got := acme.outcome(t, j.runID, j.order); got.Status != "completed" || got.Targets[0] != "initech" {
 		t.Errorf("with a silent primary: got %+v, want a run that initech has completed", got)
+	}
+}
+
+// A primary that only dials out can't be polled before it has opened its tunnel again.
+//
+// Requirements: P4.
+func TestStart_PrimaryBehindTunnel(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	acme, globex := newCompany(t, o, "acme", 1), newCompany(t, o, "globex", 1, "--federation-advertise=none")
+	acme.buyFrom(t, globex)
+	acme.route(t, "local")
+
+	for _, outage := range form.Pick([]time.Duration{2 * time.Second}, []time.Duration{0, 7 * time.Second, 14 * time.Second}) {
+		acme.Nodes[0].Stop(t)
+		pass(outage)
+		acme.start(t, 0)
+
+		j := acme.begin(t, 0, sold, "")
+		if got := acme.outcome(t, j.runID, j.order); got.Targets[0] != "globex" {
+			t.Errorf("after an outage of %v: got %+v, want a run at globex", outage, got)
+		}
 	}
 }

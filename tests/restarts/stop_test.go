@@ -238,3 +238,34 @@ func TestStop_LastMember(t *testing.T) {
 		t.Errorf("got the exit code %d, want 0", code)
 	}
 }
+
+// The commands of a local deployment must not kill a node that its drain timeout still allows to finish a call.
+//
+// Requirements: N5.
+func TestRestart_LongDrainTimeout(t *testing.T) {
+	form.RequireLong(t)
+	t.Parallel()
+	o := newOffice(t)
+
+	d := harness.Up(t, suite.Binary(t), "AGENTOS_DRAIN_TIMEOUT=100s")
+	tn := harness.NewTenant(t, d.Admin(t), nil)
+	tn.Want(t, 201, "PUT", "/v1/tools/tool.pay",
+		harness.JSON(`{"tool":{"kind":"http","config":{"timeout_ms":120000,"url":"%s/acme/pay"}}}`, o.URL))
+	tn.Want(t, 201, "PUT", "/v1/agents/"+clerk, `{"agent":{"model_ref":"tier:fast","tool_ids":["tool.pay"]}}`)
+
+	order := o.newOrder()
+	held := o.hold(order, payment)
+	runID := tn.Ask(t, clerk, `/call tool.pay {"order":"`+order+`"}`)
+	held.await(t)
+
+	time.AfterFunc(50*time.Second, held.release)
+	if out := harness.Command(t, 3*time.Minute, d.Dir, d.Env, d.Argv("restart", d.Node().StackID)...); out.Code != 0 {
+		t.Fatalf("restart: %+v", out)
+	}
+
+	client := d.Client(tn.Key)
+	client.Journal(t, runID)
+	if got := client.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.output.text"); !strings.Contains(got, "paid") {
+		t.Errorf("got %q, want the payment's result", got)
+	}
+}

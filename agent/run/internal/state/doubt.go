@@ -87,12 +87,15 @@ func (st *State) hasOwnCallInDoubt(r storage.Reader) (bool, error) {
 	return false, nil
 }
 
-// isInDoubt reports whether a tool worker or an outside agent has an open call that must not be made again.
+// isInDoubt reports whether a tool worker, an outside agent or a peer may have an open call that must
+// not be made again.
 func (c *CallRecord) isInDoubt() bool {
 	atWorker := c.WorkerID != "" && !c.Repeatable
 	atOutsideAgent := c.Task != nil && !c.Task.canceled()
+	mayAct := c.Needs == run.NeedsResult || c.Needs == run.NeedsRun
+	atPeer := c.Elsewhere != "" && mayAct
 
-	return atWorker || atOutsideAgent
+	return atWorker || atOutsideAgent || atPeer
 }
 
 // lastTurn describes the tool calls since a model's last answer.

@@ -78,7 +78,7 @@ func (f *Fleet) stopAll(ctx context.Context, p *phase) error {
 		}
 		forced := false
 		if err == nil {
-			forced, err = stop(ctx, who)
+			forced, err = f.stop(ctx, id, who)
 		}
 		if err != nil {
 			faults = append(faults, fmt.Errorf("failed to stop node %s: %w", id, err))

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nexixai/agentos/internal/duration"
 	"github.com/nexixai/agentos/internal/process"
 	"github.com/nexixai/agentos/node"
 )
@@ -24,6 +26,8 @@ type launched struct {
 	process.Identity
 	StartedAt time.Time `json:"started_at"`
 	Binary    string    `json:"binary"`
+	// DrainTimeout is the node's setting, if it was given one.
+	DrainTimeout string `json:"drain_timeout,omitempty"`
 }
 
 func (f *Fleet) readLaunched(stackID string) (l launched, err error) {
@@ -85,7 +89,8 @@ func (f *Fleet) exec(s *started) error {
 	}
 	s.who, err = process.Of(cmd.Process.Pid)
 	if err == nil {
-		err = writeJSON(filepath.Join(dir, processName), launched{Identity: s.who, StartedAt: time.Now().UTC(), Binary: f.o.Binary})
+		l := launched{Identity: s.who, StartedAt: time.Now().UTC(), Binary: f.o.Binary, DrainTimeout: f.drainTimeout()}
+		err = writeJSON(filepath.Join(dir, processName), l)
 	}
 	s.exited = make(chan struct{})
 	go func() { // ends with the process or with this command
@@ -175,13 +180,32 @@ func own(name string) bool {
 	return slices.ContainsFunc(node.Settings(), func(s node.Setting) bool { return node.EnvName(s.Name) == name && PerNode(s.Name) })
 }
 
-// stop ends a process with SIGTERM, and with SIGKILL if it still runs after its drain timeout and some reserve. It blocks until the
+// drainTimeout returns the setting that a node would get now, or "".
+func (f *Fleet) drainTimeout() string {
+	name := node.EnvName("drain-timeout")
+	return cmp.Or(os.Getenv(name), f.o.Env[name])
+}
+
+// stopPatience returns how long a node may take to stop.
+func (f *Fleet) stopPatience(stackID string) time.Duration {
+	const (
+		defaultDrainTimeout = 25 * time.Second
+		reserve             = 20 * time.Second
+	)
+
+	l, _ := f.readLaunched(stackID) // a node without a record, or with that of an earlier release, has the present setting
+	drainTimeout, _ := duration.Parse(cmp.Or(l.DrainTimeout, f.drainTimeout()))
+
+	return max(drainTimeout, defaultDrainTimeout) + reserve
+}
+
+// stop ends a node's process with SIGTERM, and with SIGKILL if it still runs after its drain timeout and some reserve. It blocks until the
 // process has ended, and reports whether SIGKILL was needed.
-func stop(ctx context.Context, who process.Identity) (forced bool, err error) {
+func (f *Fleet) stop(ctx context.Context, stackID string, who process.Identity) (forced bool, err error) {
 	for _, try := range []struct {
 		signal   syscall.Signal
 		patience time.Duration
-	}{{syscall.SIGTERM, 45 * time.Second}, {syscall.SIGKILL, 10 * time.Second}} {
+	}{{syscall.SIGTERM, f.stopPatience(stackID)}, {syscall.SIGKILL, 10 * time.Second}} {
 		forced = try.signal == syscall.SIGKILL
 		if err := who.Signal(try.signal); errors.Is(err, process.ErrGone) {
 			return forced, nil

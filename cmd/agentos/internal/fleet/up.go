@@ -110,7 +110,7 @@ func (f *Fleet) restartNode(ctx context.Context, p *phase, org planOrg, n planNo
 		return err
 	}
 	if alive {
-		forced, err := stop(ctx, who)
+		forced, err := f.stop(ctx, n.StackID, who)
 		if err != nil {
 			return p.failed("stop "+n.StackID, err, f.command("status"))
 		}
