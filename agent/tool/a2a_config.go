@@ -115,11 +115,15 @@ func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 	if err := cmp.Or(checkRequest(c.URL, c.Headers), quota.ValidateUSD("tool.config.per_call_usd", c.PerCallUSD)); err != nil {
 		return o, err
 	}
-	quote := func(text []byte) string {
+
+	credentials := credentialsOf(t)
+	quote := func(text []byte) string { // an error also lacks the values of other headers
 		secrets := strings.Fields(strings.Join(slices.Collect(maps.Values(c.Headers)), " "))
-		return excerpt.Line(excerpt.New(nil, text, secrets...).Text)
+		return excerpt.Line(excerpt.New(nil, []byte(credentials.Message(string(text))), secrets...).Text)
 	}
+
 	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: quote}
+	o.Credentials = credentials
 	o.FailedIsCrash = c.FailedIsCrash
 	o.OAuth = c.OAuth != nil
 	if c.CardKey == "" {

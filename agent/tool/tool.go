@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/sending"
@@ -219,7 +220,13 @@ func (s *Set) attempt(ctx context.Context, kind Kind, in *Invocation) (output js
 	}
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	output, err = s.guarded(bounded, kind, in)
+
+	// The node's own kinds mask responses as they arrive. This also covers the kinds of extensions, and
+	// what only decoding reveals.
+	credentials := credentialsOf(in.Tool)
+	output, err = s.guarded(mask.NewContext(bounded, credentials), kind, in)
+	err = maskError(credentials, err)
+
 	if question, ok := errors.AsType[*mcp.Question](err); ok {
 		return nil, false, question
 	}
@@ -228,7 +235,7 @@ func (s *Set) attempt(ctx context.Context, kind Kind, in *Invocation) (output js
 	}
 	switch {
 	case err == nil && rawjson.Valid(output):
-		output, truncated = Cut(output)
+		output, truncated = Cut(credentials.JSON(output))
 		return output, truncated, nil
 	case err == nil:
 		err = fault.New(fault.Internal, "tool %s returned invalid JSON", in.Tool.ID)

@@ -26,6 +26,7 @@ import (
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/sending"
@@ -108,7 +109,7 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 }
 
 // Send sends the call's HTTP request with its trace context. Unsent holds for the error if the request
-// never had a connection or a valid token.
+// never had a connection or a valid token. The tool's credentials are masked in the response's body.
 func (in *Invocation) Send(client Doer, request *http.Request) (*http.Response, error) {
 	if in.CorrelationID != "" {
 		request.Header.Set("X-Correlation-Id", in.CorrelationID)
@@ -118,12 +119,20 @@ func (in *Invocation) Send(client Doer, request *http.Request) (*http.Response, 
 	}
 	var sent sending.Trace
 	ctx := request.Context()
+	credentials := mask.FromContext(ctx)
+	if credentials == nil {
+		credentials = credentialsOf(in.Tool)
+		ctx = mask.NewContext(ctx, credentials)
+	}
+
 	response, err := client.Do(request.WithContext(sent.Watch(ctx)))
 	if errors.Is(err, toolauth.ErrUnauthorized) {
 		return nil, unsent(err)
 	} else if err != nil {
 		return nil, cause(&sent, unreachable(ctx, request.URL.Host, err))
 	}
+
+	credentials.Response(response)
 	return response, nil
 }
 
@@ -154,7 +163,9 @@ func ReadOutput(ctx context.Context, request *http.Request, response *http.Respo
 		}
 	}
 	status := response.StatusCode
-	said := func() *excerpt.Body { return excerpt.New(request, body, secrets...) }
+	said := func() *excerpt.Body {
+		return excerpt.New(request, []byte(mask.FromContext(ctx).Message(string(body))), secrets...)
+	}
 	switch {
 	case safehttp.RateLimited(response):
 		return nil, fault.New(fault.RateLimited, "%.200s is rate limiting requests.",

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/mcp/oauth"
 )
@@ -19,7 +20,8 @@ import (
 var ErrUnauthorized = errors.New("toolauth: failed to get a valid OAuth token")
 
 // Client returns the client for the server that t is, or that offers t. It adds an access token
-// to each request, and repeats a request once if the server wants another token.
+// to each request, and repeats a request once if the server wants another token. It adds its
+// credentials to the mask.Set of the request's context.
 func (s *Service) Client(t *agent.Tool) (mcp.Doer, error) {
 	c := configOf(t)
 	if c == nil {
@@ -102,12 +104,20 @@ func (s *server) send(req *http.Request, t tokens, repeated bool) (_ *http.Respo
 		own.GetBody = nil // so neither the transport nor a redirect sends a message again
 	}
 
+	// The server may be its own authorization server, and then knows more than the access token.
+	credentials := mask.FromContext(req.Context())
+	credentials.Add(t.Access, t.Refresh, t.Client.Secret, s.OAuth.ClientSecret)
+
 	resp, err := s.o.Client.Do(own)
-	othersMayRead := s.personal() || s.outsideAgent
-	if err == nil && othersMayRead {
-		resp.Body = maskToken(resp.Body, t.Access)
+	if err != nil {
+		return nil, err
 	}
-	return resp, err
+
+	challenges := resp.Header.Values("WWW-Authenticate") // their scopes are stored and shown
+	for i, challenge := range challenges {
+		challenges[i] = credentials.Text(challenge)
+	}
+	return resp, nil
 }
 
 // answer returns the tokens with which to repeat a refused request, or why there are none. status is

@@ -3,18 +3,14 @@
 package excerpt
 
 import (
-	"cmp"
-	"html"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
+
+	"github.com/nexixai/agentos/internal/mask"
 )
 
 // MaxBytes is how much of a body is kept. It is more than is shown, so that policy sees whole values.
 const MaxBytes = 8 << 10
-
-const minSecret = 8 // shorter words, such as "Bearer", also occur in plain text
 
 // Body is the beginning of a response's body, without the request's credentials.
 type Body struct{ Text string }
@@ -37,7 +33,7 @@ func New(request *http.Request, body []byte, secrets ...string) *Body {
 			secrets = append(secrets, pair[strings.IndexByte(pair, '=')+1:])
 		}
 		for segment := range strings.SplitSeq(request.URL.EscapedPath(), "/") {
-			if len(segment) >= 2*minSecret { // the addresses of webhooks have their key here
+			if len(segment) >= mask.MinInResult { // the addresses of webhooks have their key here
 				secrets = append(secrets, segment)
 			}
 		}
@@ -45,22 +41,8 @@ func New(request *http.Request, body []byte, secrets ...string) *Body {
 			secrets = append(secrets, password)
 		}
 	}
-	text := strings.TrimSpace(Mask(string(body), secrets))
+	text := strings.TrimSpace(mask.Text(string(body), secrets...))
 	return &Body{strings.ToValidUTF8(text[:min(len(text), MaxBytes)], "")}
-}
-
-// Mask replaces the secrets in text with asterisks.
-func Mask(text string, secrets []string) string {
-	secrets = slices.DeleteFunc(slices.Clone(secrets), func(s string) bool { return len(s) < minSecret })
-	for _, s := range secrets { // as URLs, HTML and JSON write them
-		secrets = append(secrets, url.QueryEscape(s), html.EscapeString(s), strings.ReplaceAll(s, "/", `\/`),
-			strings.ReplaceAll(s, "=", `\u003d`), strings.ReplaceAll(s, "+", `\u002B`))
-	}
-	slices.SortFunc(secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may contain another
-	for _, secret := range secrets {
-		text = strings.ReplaceAll(text, secret, "********")
-	}
-	return text
 }
 
 // Line returns the first 512 bytes of text as one line.

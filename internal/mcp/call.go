@@ -104,7 +104,7 @@ func (s *Session) call(ctx context.Context, client *sdk.ClientSession, params *s
 		case result.ResultType == "input_required":
 			return Result{}, s.errNoForm()
 		case result.IsError:
-			return Result{}, fault.New(fault.InvalidRequest, "%s", result.failure())
+			return Result{}, fault.New(fault.InvalidRequest, "%s", s.credentials.Message(result.failure()))
 		default:
 			return result.success()
 		}

@@ -51,9 +51,11 @@ func (s *Session) explain(ctx context.Context, x *exchange, err error, what stri
 			code = fault.Unavailable
 		}
 		if present(wire.Data) {
-			data = fmt.Sprintf(" %.1000s", wire.Data)
+			data = fmt.Sprintf(" %.1000s", s.credentials.Message(string(wire.Data)))
 		}
-		return fault.New(code, "The MCP server %.200s could not %s: %.1000s (code %d)%s", s.host, what, wire.Message, wire.Code, data)
+
+		said := s.credentials.Message(wire.Message)
+		return fault.New(code, "The MCP server %.200s could not %s: %.1000s (code %d)%s", s.host, what, said, wire.Code, data)
 	}
 	if timeout, ok := errors.AsType[interface {
 		error

@@ -15,6 +15,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/safehttp"
 )
 
@@ -59,7 +60,7 @@ func (s *Session) roundTrip(req *http.Request) (*http.Response, error) {
 		left.Store(MaxMessage)
 	}
 	resp.Body = &limited{ReadCloser: resp.Body, left: left, exceeded: &x.exceeded}
-	err = refusal(req, resp)
+	err = s.refusal(req, resp)
 	if post {
 		x.status.Store(int32(resp.StatusCode))
 		if s.refusesSession(req, resp) {
@@ -74,7 +75,7 @@ func (s *Session) roundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// send adds the session's headers to a request and sends it.
+// send adds the session's headers to a request and sends it. The response's body is masked.
 func (s *Session) send(req *http.Request) (*http.Response, error) {
 	for name, value := range s.o.Headers {
 		req.Header.Set(name, value)
@@ -86,7 +87,19 @@ func (s *Session) send(req *http.Request) (*http.Response, error) {
 	if state.Revision != "" {
 		req.Header.Set("Mcp-Protocol-Version", state.Revision)
 	}
-	return s.o.Client.Do(req)
+
+	resp, err := s.o.Client.Do(req.WithContext(mask.NewContext(req.Context(), s.credentials)))
+	if err != nil {
+		return nil, err
+	}
+
+	opensSSE := s.sse && req.Method == http.MethodGet && resp.StatusCode == http.StatusOK
+	if opensSSE {
+		resp.Body = maskAfterEndpoint(resp.Body, s.credentials)
+	} else {
+		s.credentials.Response(resp)
+	}
+	return resp, nil
 }
 
 // probe sends a request of which only the status matters.
@@ -143,7 +156,7 @@ func blamesSession(resp *http.Response) bool {
 }
 
 // refusal returns the error for a status that a server gives whatever the request says.
-func refusal(req *http.Request, resp *http.Response) error {
+func (s *Session) refusal(req *http.Request, resp *http.Response) error {
 	host, status := req.URL.Host, resp.StatusCode
 	switch {
 	case safehttp.RateLimited(resp):
@@ -154,8 +167,9 @@ func refusal(req *http.Request, resp *http.Response) error {
 	case status >= 500:
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 2*excerpt.MaxBytes)) // as far as it goes
 		sent := cmp.Or(resp.Request, req)                                    // with its OAuth token
+		said := excerpt.New(sent, []byte(s.credentials.Message(string(body))))
 		return fault.New(fault.Unavailable, "The request to %.200s failed with status %d.", host, status).
-			With("service", host).With("status", status).After(safehttp.RetryAfter(resp.Header)).Because(excerpt.New(sent, body))
+			With("service", host).With("status", status).After(safehttp.RetryAfter(resp.Header)).Because(said)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 )
 
 // Limits on what a server may send.
@@ -46,7 +47,7 @@ type Options struct {
 	URL string
 	// Client makes the requests. It decides which addresses may be reached.
 	Client Doer
-	// Headers are sent with each request; they may hold credentials.
+	// Headers are sent with each request; they may hold credentials, which are masked in responses.
 	Headers map[string]string
 
 	// Command is a server that speaks over its standard input and output. It is started, and ended by Close.
@@ -76,6 +77,8 @@ type State struct {
 type Session struct {
 	o    Options
 	host string
+	// credentials are masked in all that the server sends.
+	credentials *mask.Set
 	// shared carries all requests. It is nil if each call has a connection of its own.
 	shared *connection
 	state  atomic.Pointer[State]
@@ -92,7 +95,7 @@ type Session struct {
 }
 
 func newSession(o Options, state State) *Session {
-	s := &Session{o: o, host: hostOf(o.URL)}
+	s := &Session{o: o, host: hostOf(o.URL), credentials: mask.ForServer(o.URL, o.Headers)}
 	s.state.Store(&state)
 	s.lastOffset.Store(mathrand.Int64N(1 << 30)) // another process may have requests open in the same session
 	return s

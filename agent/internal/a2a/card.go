@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/truncate"
 )
 
@@ -108,7 +109,7 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 		}
 	}
 	var w wireCard
-	if err := json.Unmarshal(raw, &w); err != nil || w.Name == "" {
+	if err := json.Unmarshal(o.Credentials.Bytes(raw), &w); err != nil || w.Name == "" {
 		return nil, refuseCard("card_invalid", "Invalid A2A agent card: the response must be a JSON object with a name field.")
 	}
 	for _, extension := range w.Capabilities.Extensions {
@@ -124,12 +125,31 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 		Name: truncate.Text(w.Name, maxName), Description: truncate.Text(w.Description, maxText), Version: truncate.Text(w.Version, maxName),
 		URL: chosen.URL, Binding: chosen.ProtocolBinding, ProtocolVersion: chosen.ProtocolVersion, Tenant: chosen.Tenant,
 	}
+	if strings.Contains(c.URL, mask.Asterisks) {
+		c.URL = o.restoreURL(raw, c.URL)
+	}
+
 	for _, skill := range w.Skills[:min(len(w.Skills), maxSkills)] {
 		c.Skills = append(c.Skills, truncate.Text(strings.TrimSuffix(skill.Name+": "+skill.Description, ": "), maxSkill))
 		w.DefaultInputModes = append(w.DefaultInputModes, skill.InputModes...)
 	}
 	c.InputModes = mediaTypes(w.DefaultInputModes)
 	return c, nil
+}
+
+// restoreURL returns the interface's URL as a card has it, if the only credentials in it are those of
+// o.URL's query. The agent needs them there, and the tool shows them anyway.
+func (o *Options) restoreURL(raw []byte, masked string) string {
+	var w wireCard
+	_ = json.Unmarshal(raw, &w) // its masked form has been decoded
+
+	ofQuery := mask.ForServer(o.URL, nil)
+	for _, e := range w.endpoints() {
+		if ofQuery.Text(e.URL) == masked {
+			return e.URL
+		}
+	}
+	return masked
 }
 
 // maxModes limits Card.InputModes.

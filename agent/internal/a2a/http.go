@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/sending"
 )
@@ -44,6 +45,8 @@ type Options struct {
 	OAuth bool
 	// Headers are sent with each request.
 	Headers map[string]string
+	// Credentials are masked in all that the agent sends. It may be nil.
+	Credentials *mask.Set
 	// Hosts are those beside URL's that the card may name, each as host or host:port.
 	Hosts []string
 	// Keys, if there are any, are those of which one must have signed the card.
@@ -58,10 +61,11 @@ type Options struct {
 	HideCrashes bool
 }
 
-// do makes a request with the credentials, and reads at most limit bytes of the response.
+// do makes a request with the credentials, and reads at most limit bytes of the response. These
+// aren't masked yet.
 func (o *Options) do(request *http.Request, limit int64) (*http.Response, []byte, error) {
 	var sent sending.Trace
-	request = request.Clone(sent.Watch(request.Context()))
+	request = request.Clone(sent.Watch(mask.NewContext(request.Context(), o.Credentials)))
 	if !o.OAuth {
 		request.GetBody = nil // so neither the transport nor a redirect sends a message again
 	}
@@ -107,7 +111,7 @@ func (o *Options) statusError(host string, response *http.Response, body []byte)
 		err = fault.New(fault.Unavailable, "The request to %.200s failed with status %d.", host, status).With("service", host).
 			After(safehttp.RetryAfter(response.Header))
 		if !o.HideCrashes {
-			err = err.Because(excerpt.New(response.Request, body))
+			err = err.Because(excerpt.New(response.Request, []byte(o.Credentials.Message(string(body)))))
 		}
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		setting := "config.headers (--header-file) or config.oauth (--oauth)"
@@ -145,6 +149,6 @@ func (t roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
 			response.StatusCode = http.StatusOK
 		}
 	}
-	response.Body = io.NopCloser(bytes.NewReader(withoutTimestamp(body)))
+	response.Body = io.NopCloser(bytes.NewReader(withoutTimestamp(t.o.Credentials.Bytes(body))))
 	return response, nil
 }

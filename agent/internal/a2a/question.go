@@ -14,7 +14,7 @@ import (
 // readQuestion adds to t what the task asks beside the text of its last message.
 func (o *Options) readQuestion(t *Task, from *sdk.Task) {
 	if m := from.Status.Message; m != nil {
-		t.Prompts = promptsOf(m.Parts, contentOf(partsForCaller(m.Parts)).Text)
+		t.Prompts = promptsOf(m.Parts, o.contentOf(partsForCaller(m.Parts)).Text)
 		return
 	}
 
@@ -32,7 +32,7 @@ func (o *Options) readQuestion(t *Task, from *sdk.Task) {
 	if o.HideWork {
 		parts = withoutWork(parts)
 	}
-	if t.ArtifactQuestion = interruptText(contentOf(parts).Data); t.ArtifactQuestion != "" {
+	if t.ArtifactQuestion = interruptText(o.contentOf(parts).Data); t.ArtifactQuestion != "" {
 		t.StatusID = digest(t.StatusID, string(last.ID), t.ArtifactQuestion)
 	}
 }

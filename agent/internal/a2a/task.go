@@ -99,7 +99,7 @@ func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 	said := lastMessage(from)
 	if said != nil {
 		t.Status = o.statusOf(t.State, said.Parts)
-		t.StatusID = digest(said.ID, contentOf(said.Parts).Text)
+		t.StatusID = digest(said.ID, o.contentOf(said.Parts).Text)
 	}
 
 	if t.State == InputRequired {
@@ -151,11 +151,11 @@ func lastMessage(task *sdk.Task) *sdk.Message {
 func (o *Options) statusOf(state State, parts sdk.ContentParts) Content {
 	switch {
 	case !o.HideWork:
-		return contentOf(parts)
+		return o.contentOf(parts)
 	case state == InputRequired: // the words beside the open call may be the question
-		return contentOf(partsForCaller(parts))
+		return o.contentOf(partsForCaller(parts))
 	}
-	return contentOf(withoutWork(parts))
+	return o.contentOf(withoutWork(parts))
 }
 
 // resultOf returns the content of artifacts, of which there must be at least one. closing is the
@@ -168,7 +168,7 @@ func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) (result
 		}
 	}
 
-	result = contentOf(shown...)
+	result = o.contentOf(shown...)
 	if result.onlyFiles() && closing != "" {
 		result.Text = closing
 	}
@@ -181,12 +181,12 @@ func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) (result
 	if len(toolResults) > 1 {
 		return Content{}, true
 	}
-	return contentOf(toolResults), false
+	return o.contentOf(toolResults), false
 }
 
 // contentOf joins the texts of each list directly, since a streamed artifact has a part for each
-// fragment, and the lists by a blank line.
-func contentOf(lists ...sdk.ContentParts) (c Content) {
+// fragment, and the lists by a blank line. It masks the credentials that only joining or decoding reveals.
+func (o *Options) contentOf(lists ...sdk.ContentParts) (c Content) {
 	var texts []string
 	room := maxFileText
 	for _, parts := range lists {
@@ -207,6 +207,7 @@ func contentOf(lists ...sdk.ContentParts) (c Content) {
 				file.URL = string(content)
 				c.Files = append(c.Files, file)
 			case sdk.Raw:
+				content = o.Credentials.Bytes(content)
 				file.Bytes, file.Content = len(content), content
 				if strings.HasPrefix(p.MediaType, "text/") && len(content) <= room && utf8.Valid(content) {
 					file.Text, room = string(content), room-len(content)
@@ -215,7 +216,7 @@ func contentOf(lists ...sdk.ContentParts) (c Content) {
 			}
 		}
 		if text.Len() > 0 {
-			texts = append(texts, text.String())
+			texts = append(texts, o.Credentials.Text(text.String()))
 		}
 	}
 	c.Text = strings.Join(texts, "\n\n")

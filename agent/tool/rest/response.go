@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/excerpt"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 
@@ -38,7 +38,7 @@ func (c *call) readBody(ctx context.Context, sent *http.Request, response *http.
 		return output, err
 	}
 
-	output = []byte(excerpt.Mask(string(output), secrets))
+	output = []byte(mask.Text(string(output), secrets...))
 	if !rawjson.Valid(output) {
 		output = rawjson.Quote(string(output))
 	}
@@ -60,7 +60,7 @@ func (c *call) withHeaders(sent *http.Request, response *http.Response, body jso
 	headers := make(map[string]string)
 	for _, name := range c.config.ResponseHeaders {
 		if values := response.Header.Values(name); len(values) > 0 {
-			headers[name] = excerpt.Mask(strings.Join(values, ", "), secrets)
+			headers[name] = mask.Text(strings.Join(values, ", "), secrets...)
 		}
 	}
 	return rawjson.Object([]rawjson.Member{

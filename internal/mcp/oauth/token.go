@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/signin"
 )
@@ -216,12 +218,15 @@ func (c *Client) requestOnce(ctx context.Context, client mcp.Doer, form url.Valu
 // refused returns the error for a refusal, without the credentials that the server may have quoted.
 func (c *Client) refused(refusal *oauth2.RetrieveError, form url.Values) error {
 	code, text := refusal.ErrorCode, refusal.ErrorDescription
-	for _, secret := range []string{c.Secret, form.Get("refresh_token"), form.Get("code"), form.Get("client_assertion")} {
+	basic := base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(c.ID) + ":" + url.QueryEscape(c.Secret)))
+	for _, secret := range []string{basic, c.Secret, form.Get("refresh_token"), form.Get("code"), form.Get("client_assertion")} {
 		if secret != "" {
-			mask := strings.NewReplacer(secret, "********", url.QueryEscape(secret), "********")
-			code, text = mask.Replace(code), mask.Replace(text)
+			ofAnyLength := strings.NewReplacer(secret, mask.Asterisks, url.QueryEscape(secret), mask.Asterisks)
+			code = mask.Text(ofAnyLength.Replace(code), secret)
+			text = mask.Text(ofAnyLength.Replace(text), secret)
 		}
 	}
+
 	message := fmt.Sprintf("%.200q rejected the token request with status %d%s.",
 		c.Issuer, refusal.Response.StatusCode, describe(code, text))
 	status := refusal.Response.StatusCode

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/nexixai/agentos/internal/excerpt"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
@@ -166,5 +166,5 @@ func (c *Client) withoutSecrets(text string) string {
 	for _, secret := range secrets {
 		text = withoutKey(text, secret)
 	}
-	return excerpt.Mask(text, c.private)
+	return mask.Text(text, c.private...)
 }
