@@ -103,6 +103,17 @@ func Source(key string, metadata map[string]any) (source string) {
 	return source
 }
 
+// FileKey returns what the key of a passage shares with the other passages of its file and its load,
+// or "" for any other key.
+func FileKey(key string) string {
+	if !passageKey.MatchString(key) {
+		return ""
+	}
+
+	fileKey, _, _ := strings.Cut(key, ".")
+	return fileKey
+}
+
 // item is a passage as it is stored.
 type item struct {
 	key, source string

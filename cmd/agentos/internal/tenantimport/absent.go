@@ -56,11 +56,13 @@ func (s *storedKeys) lacks(ctx context.Context, namespace, key string) bool {
 	}
 }
 
-// eachValue is source.eachValue, and marks the values that are absent.
+// eachValue is source.eachValue, and marks the values that are absent, and the passages of files that
+// the tenant keeps.
 func (j *job) eachValue(ctx context.Context, visit func(record) error) error {
 	stored := storedKeys{c: j.client(client.Call{Consistency: client.Linearizable})}
 
 	return j.from.eachValue(ctx, func(r record) error {
+		r.kept = j.from.namespaces[r.id].documents.keeps(r.key)
 		r.absent = stored.lacks(ctx, r.id, r.key)
 		return visit(r)
 	})

@@ -23,6 +23,8 @@ func Command(a *cli.App) *cobra.Command {
 "agentos tenants export" has written, with a key of TENANT's administrator. Nothing is deleted, and only --overwrite
 replaces a record. New schedules and triggers are paused. If the command stops, run it again to resume.
 
+A loaded document is compared as a whole, so the passages of two versions are never mixed.
+
 The private memory of users and partners is imported only with --all, or if you name its namespace. Customers' memory is
 never imported. The secrets of tools come from the environment variables that "agentos export" names; --dry-run lists
 those that are missing.
@@ -63,7 +65,7 @@ those that are missing.
 	flags.StringArrayVar(&only, "only", nil,
 		"`KIND[/ID]` to import: "+kindList()+"; the id of memory is a namespace; may be repeated")
 	flags.BoolVar(&options.Overwrite, "overwrite", false, "also replace the selected records that differ")
-	flags.BoolVar(&options.DryRun, "dry-run", false, "write nothing, and print the summary with each namespace")
+	flags.BoolVar(&options.DryRun, "dry-run", false, "write nothing, and print the summary with each namespace and each document that differs")
 	flags.StringVar(&options.SecretsOut, "secrets-out", "",
 		"directory for the generated secrets of new webhooks (WEBHOOK.secret) and triggers (SCHEDULE.trigger-secret)")
 	return cmd

@@ -7,5 +7,6 @@
 //
 // Everything is read and planned before the first write. Every write is conditional, and an equal
 // record is never written, so repeating the command resumes it. Memory is streamed twice, first to
-// check and count it; definitions go through the planner of package apply.
+// check and count it, and to hash the passages of loaded files, which are imported or kept as a whole.
+// Definitions go through the planner of package apply.
 package tenantimport

@@ -21,7 +21,9 @@ type job struct {
 	from     *source
 
 	definitions *apply.Import
-	tally       tally
+	// documents are the exported files that differ from the tenant's, sorted.
+	documents []*document
+	tally     tally
 
 	bar      *cli.Progress
 	finished int
@@ -34,6 +36,10 @@ func (j *job) run(ctx context.Context) error {
 	}
 
 	err := j.write(ctx)
+	if err == nil {
+		err = j.warnOfConcurrentLoads(ctx)
+	}
+
 	j.definitions.PrintWarnings(ctx)
 	if err != nil {
 		j.sayInterrupted()
@@ -62,6 +68,10 @@ func (j *job) plan(ctx context.Context) (err error) {
 	}
 
 	if err := j.warnOfUnscreenedMemory(ctx); err != nil {
+		return err
+	}
+
+	if err := j.decideDocuments(ctx); err != nil {
 		return err
 	}
 

@@ -24,6 +24,8 @@ type namespace struct {
 	named  bool
 	// excluded says why it isn't imported, or is "".
 	excluded exclusion
+
+	documents documents
 }
 
 // value is a value of memory, as it is exported or shown. Its JSON is never decoded, so that numbers
@@ -91,6 +93,7 @@ func (s *source) countValue(r exportdir.Record) error {
 	}
 
 	s.namespaces[v.Namespace].values++
+	s.namespaces[v.Namespace].documents.add(v)
 	return nil
 }
 

@@ -33,6 +33,8 @@ type record struct {
 	body json.RawMessage // of its put
 	// absent says that the tenant didn't have it a moment ago.
 	absent bool
+	// kept says that it is a passage of a file whose other version the tenant keeps.
+	kept bool
 }
 
 // mergeAll merges the records that each passes to its argument, several at a time. It stops at the
@@ -49,7 +51,11 @@ func (j *job) mergeAll(ctx context.Context, each func(context.Context, func(reco
 			}
 
 			// A failure of another record doesn't cancel this one, so that the summary counts every write.
-			outcome, err := j.mergePatiently(ctx, &r)
+			var outcome apply.Outcome
+			err := j.patiently(ctx, func() (err error) {
+				outcome, err = j.merge(ctx, &r)
+				return err
+			})
 			if err != nil {
 				return j.a.Annotate(r.Label(), err)
 			}
@@ -71,11 +77,11 @@ func (j *job) mergeAll(ctx context.Context, each func(context.Context, func(reco
 	return ctx.Err()
 }
 
-// mergePatiently is merge, but outlasts rate limits, an election, and a concurrent change of the record.
-func (j *job) mergePatiently(ctx context.Context, r *record) (outcome apply.Outcome, err error) {
-	err = j.c.Persist(ctx, func() error {
+// patiently repeats do to outlast rate limits, an election, and a concurrent change of a record.
+func (j *job) patiently(ctx context.Context, do func() error) error {
+	err := j.c.Persist(ctx, func() error {
 		for conflicts := 0; ; {
-			outcome, err = j.merge(ctx, r)
+			err := do()
 			if err == nil {
 				return nil
 			}
@@ -94,9 +100,9 @@ func (j *job) mergePatiently(ctx context.Context, r *record) (outcome apply.Outc
 		}
 	})
 	if ctx.Err() != nil {
-		return outcome, ctx.Err()
+		return ctx.Err()
 	}
-	return outcome, err
+	return err
 }
 
 // merge compares a record with the stored one, and writes it if it should.
@@ -114,6 +120,10 @@ func (j *job) merge(ctx context.Context, r *record) (apply.Outcome, error) {
 
 // compare returns what is to become of a record, and the precondition of its put.
 func (j *job) compare(ctx context.Context, r *record) (apply.Outcome, client.Call, error) {
+	if r.kept {
+		return apply.Differs, client.Call{}, nil
+	}
+
 	onlyNew := client.Call{IfNoneMatch: "*"}
 	if r.absent {
 		return apply.Created, onlyNew, nil

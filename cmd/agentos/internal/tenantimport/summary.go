@@ -96,6 +96,8 @@ type summary struct {
 	DryRun   bool      `json:"dry_run"`
 	Kinds    []*counts `json:"kinds"`
 	Records  []*counts `json:"records"`
+	// Documents are the loaded files that differed from the tenant's before the import.
+	Documents []*document `json:"documents,omitempty"`
 	// ToResume are the schedules and triggers that were active in the export, and are paused.
 	ToResume []string `json:"to_resume"`
 
@@ -106,6 +108,7 @@ type summary struct {
 
 func (j *job) summarize(ctx context.Context) (*summary, error) {
 	s := &summary{TenantID: j.tenantID, DryRun: j.DryRun, Records: j.tally.sorted(), ToResume: j.toResume()}
+	s.Documents = j.documents
 	s.Kinds = byKind(s.Records)
 	if !j.from.chosen.all {
 		return s, nil
@@ -156,6 +159,7 @@ func (j *job) printSummary(ctx context.Context) error {
 		}
 	}, "kind", "created", "replaced", "equal", "differs", "skipped")
 
+	j.sayDocuments()
 	j.sayOmitted(s.Records)
 	if !j.DryRun {
 		j.sayHowToResume(s.ToResume)
@@ -187,8 +191,15 @@ func (j *job) sayOmitted(records []*counts) {
 	var differing []string
 	skipped := make(map[exclusion][]string)
 
+	inDocuments := make(map[selector]int) // sayDocuments has explained these
+	for _, file := range j.documents {
+		if file.Kept {
+			inDocuments[selector{kindMemory, file.Namespace}] += len(file.passages)
+		}
+	}
+
 	for _, c := range records {
-		if c.Differs > 0 {
+		if c.Differs > inDocuments[selector{c.Kind, c.ID}] {
 			differing = append(differing, c.name())
 		}
 		if c.Skipped > 0 {
