@@ -72,6 +72,9 @@ func PlanImport(ctx context.Context, a *cli.App, c *cli.Conn, all []*Definition,
 	if err := im.planAll(ctx); err != nil {
 		return nil, err
 	}
+	if err := im.checkEqualServers(ctx); err != nil {
+		return nil, err
+	}
 	return im, nil
 }
 
@@ -254,6 +257,7 @@ func (im *Import) checkStored(ctx context.Context, d *Definition) error {
 	for _, member := range d.differences(stored) {
 		d.step.note("The stored " + member + " differs from the export's.")
 	}
+	d.noteServerChanges(stored)
 
 	if !d.object.paused || stored.text("status") == statusPaused {
 		return nil
