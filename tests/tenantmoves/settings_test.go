@@ -46,6 +46,23 @@ func TestTenants_CopySettings(t *testing.T) {
 	}
 }
 
+// An export omits the limit of waiting runs if there is none. A copy must not get its plan's.
+func TestTenants_CopyUnlimited(t *testing.T) {
+	t.Parallel()
+	n := sharedSite(t).newTenant(t)
+	const quotas = `{"runs":{"max_concurrent_runs":7}}`
+	n.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+n.ID, harness.JSON(`{"tenant_update":{"plan_tier":"standard"}}`))
+	writeFile(t, filepath.Join(n.dir, "quotas"), quotas)
+	n.operate(t, 0, "tenants", "quotas", n.ID, "--file", "quotas")
+	writeFile(t, filepath.Join(n.dir, "request"), `{"tenant_create":{"plan_tier":"standard","quotas":`+quotas+`}}`)
+
+	for file, want := range map[string]string{filepath.Join(n.export(t), "tenant.jsonl"): "unlimited", "request": "10000"} {
+		copyID := newID()
+		n.operate(t, 0, "tenants", "create", copyID, "--copy", "--file", file)
+		n.operate(t, 0, "tenants", "quotas", copyID).says("max_concurrent_runs 7", "max_waiting_runs "+want)
+	}
+}
+
 // Enabling a tenant names what the disabling has paused, and nothing else. The long form also waits
 // for a schedule's minute.
 func TestTenants_Enable(t *testing.T) {

@@ -102,6 +102,15 @@ type printedTenant struct {
 	UpdatedAt string `json:"updated_at"`
 }
 
+// keepUnlimited sets the only quota that a node omits if it is unlimited. A missing quota would get
+// the plan's default.
+func (t *printedTenant) keepUnlimited() {
+	printed := t.CreatedAt != "" && !t.Quotas.Runs.MaxConcurrentRuns.IsZero()
+	if printed && t.Quotas.MaxWaitingRuns.IsZero() {
+		t.Quotas.MaxWaitingRuns = client.Some[*int64](nil)
+	}
+}
+
 func tenantsCreateCommand(a *cli.App) *cobra.Command {
 	var name, plan, file string
 	var retention time.Duration
@@ -118,6 +127,7 @@ func tenantsCreateCommand(a *cli.App) *cobra.Command {
 			if err := a.ReadDefinition(cmd, file, "tenant_create", &t, "tenant"); err != nil {
 				return err
 			}
+			t.keepUnlimited()
 		}
 		if name != "" {
 			t.Name = client.Some(name)
