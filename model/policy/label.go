@@ -21,17 +21,20 @@ var qualifiers = []string{"business", "home", "main", "numbers", "office", "prim
 // before returns the text that is taken into account before i.
 func (w *window) before(i int) string { return w.buf[max(0, i-lookBehind):i] }
 
-// labelAt returns the last word of the label of a value at i, in lower case, and the text before that word.
-func (w *window) labelAt(i int) (word, rest string) {
+// labelText returns the text in which the label of a value at i is looked for.
+func (w *window) labelText(i int) string {
 	switch {
 	case w.member != "":
-		rest = w.member
+		return w.member
 	case w.label != "" && i <= lookBehind:
-		rest = w.label + ":" + w.before(i)
-	default:
-		rest = w.before(i)
+		return w.label + ":" + w.before(i)
 	}
+	return w.before(i)
+}
 
+// labelAt returns the last word of the label of a value at i, in lower case, and the text before that word.
+func (w *window) labelAt(i int) (word, rest string) {
+	rest = w.labelText(i)
 	for {
 		word, rest = cutLastWord(rest)
 		if !slices.Contains(fillers, word) && !slices.Contains(qualifiers, word) {

@@ -18,12 +18,23 @@ import (
 //	030 1234567, 0171/123…   a zero, at least two digits, a separator, 9 to 13 digits in total
 //	01 23 45 67 89           five pairs
 //	Phone: 612 34 56 78      after a word for a telephone, 5 to 15 digits in any groups
+//
+// An extension may directly follow an international or a North American number, as in 415-555-0100x123.
 
 const (
 	minLabelled = 5
 	minTrunk    = 9
 	minE164     = 8
 	maxE164     = 15
+)
+
+// numberKind says what marks groups of digits as a phone number.
+type numberKind int
+
+const (
+	afterTrunkPrefix numberKind = iota
+	afterInternationalPrefix
+	afterLabel
 )
 
 // phone detects phone numbers.
@@ -62,7 +73,7 @@ func (w *window) phoneByLabel(i int) verdict {
 		return none
 	}
 
-	v := w.groups(i, first, minLabelled, maxE164, true)
+	v := w.groups(i, first, minLabelled, maxE164, afterLabel)
 	ungrouped := v.n > 0 && onlyDigits(w.buf[first:i+v.n])
 	if v == none || ungrouped || !w.afterPhoneLabel(i) {
 		return none
@@ -72,6 +83,13 @@ func (w *window) phoneByLabel(i int) verdict {
 	}
 	if w.buf[i] == '(' && !strings.Contains(w.buf[i:i+v.n], ")") {
 		return none // the number begins after the bracket
+	}
+
+	if v = w.withoutPercentage(i, v.n); v.n == 0 {
+		return v
+	}
+	if w.figureAfterLabel(i, i+v.n) {
+		return none
 	}
 
 	switch w.dateOrAmount(i, i+v.n) {
@@ -155,9 +173,10 @@ func (w *window) digitsAhead(i, n int) verdict {
 // groups matches a number at i that has least to most digits in groups, from j on. In logs and lists,
 // other numbers follow after a space, so the match may end at a space. Groups of one size are rather a
 // table or a longer number, and are only cut if a plus sign or a label has announced a phone number.
-func (w *window) groups(i, j, least, most int, labelled bool) verdict {
+func (w *window) groups(i, j, least, most int, kind numberKind) verdict {
 	var whole, beforeSpace verdict
 	var size int // of the last group
+	labelled := kind == afterLabel
 	mayCut := labelled || w.buf[i] == '+'
 
 	for n := 0; n < most; {
@@ -189,6 +208,13 @@ func (w *window) groups(i, j, least, most int, labelled bool) verdict {
 		n += to - from
 		beforeExtension := labelled && to < len(w.buf) && w.buf[to] == 'x'
 		beforeLetter := to < len(w.buf) && alnum(w.buf[to]) && !beforeExtension
+		if beforeLetter && kind == afterInternationalPrefix && w.buf[from:to] != "0" { // as in 0x10
+			extension := w.extensionAt(to)
+			if extension.more {
+				return more
+			}
+			beforeLetter = extension == none
+		}
 		if n > most || beforeLetter {
 			return beforeSpace
 		}
@@ -244,12 +270,15 @@ func (w *window) international(i, j int) verdict {
 		return more
 	}
 	if size := whole - j; size >= minE164 {
-		if size > maxE164 || whole < len(w.buf) && alnum(w.buf[whole]) {
+		if size > maxE164 {
 			return none
+		}
+		if whole < len(w.buf) && alnum(w.buf[whole]) {
+			return w.beforeExtension(i, whole-i)
 		}
 		return verdict{n: whole - i}
 	}
-	return w.groups(i, j, minE164, maxE164, false)
+	return w.groups(i, j, minE164, maxE164, afterInternationalPrefix)
 }
 
 func (w *window) zeroZero(i int) verdict {
@@ -267,6 +296,15 @@ func (w *window) zeroZero(i int) verdict {
 // form matches text against a pattern of d (a digit), - (a separator, the same each time) and literal bytes. The text after the match must
 // not continue the number.
 func (w *window) form(i int, pattern string) verdict {
+	v := w.prefixForm(i, pattern)
+	if v.n == 0 {
+		return v
+	}
+	return w.closed(i, v.n)
+}
+
+// prefixForm is form, whatever follows the match.
+func (w *window) prefixForm(i int, pattern string) verdict {
 	j, sep := i, byte(0)
 	for k := range len(pattern) {
 		if j == len(w.buf) {
@@ -294,7 +332,45 @@ func (w *window) form(i int, pattern string) verdict {
 		}
 		j += size
 	}
-	return w.closed(i, j-i)
+	return verdict{n: j - i}
+}
+
+// extensionAt matches an extension that directly follows a number, such as x12 or ext. 12.
+func (w *window) extensionAt(i int) verdict {
+	const mostDigits = 6
+
+	rest := w.buf[i:]
+	if c := rest[0] | 0x20; c != 'x' && c != 'e' {
+		return none
+	}
+
+	for _, mark := range [...]string{"x", "ext. ", "ext.", "ext ", "ext"} {
+		n := min(len(mark), len(rest))
+		if !strings.EqualFold(rest[:n], mark[:n]) {
+			continue
+		}
+
+		for n < len(rest) && n < len(mark)+mostDigits && is(rest[n], cDigit) {
+			n++
+		}
+		if n == len(rest) && !w.final {
+			return more
+		}
+
+		endsWord := n == len(rest) || !alnum(rest[n])
+		if n > len(mark) && endsWord {
+			return verdict{n: n}
+		}
+	}
+	return none
+}
+
+// beforeExtension decides a match of n bytes that a letter or a digit follows.
+func (w *window) beforeExtension(i, n int) verdict {
+	if extension := w.extensionAt(i + n); extension.n == 0 {
+		return extension
+	}
+	return verdict{n: n}
 }
 
 // closed decides a match of n bytes by what follows it.
@@ -351,13 +427,24 @@ func (w *window) trunk(i int) verdict {
 	if area-i < minArea || width == 0 || w.buf[area] == '.' {
 		return none
 	}
-	return w.groups(i, i, minTrunk, maxAll, false)
+	return w.groups(i, i, minTrunk, maxAll, afterTrunkPrefix)
 }
 
 // northAmerican detects ten digits in the usual groups.
 func (w *window) northAmerican(i int) verdict {
 	for _, pattern := range [...]string{"(ddd) ddd-dddd", "(ddd)ddd-dddd", "ddd-ddd-dddd", "1-ddd-ddd-dddd", "1-(ddd) ddd-dddd", "1 (ddd)ddd-dddd"} {
-		if v := w.form(i, pattern); v != none {
+		v := w.prefixForm(i, pattern)
+		switch end := i + v.n; {
+		case v.n == 0:
+		case end == len(w.buf) || !is(w.buf[end], cLetter):
+			v = w.closed(i, v.n)
+		case pattern[0] == 'd' && w.buf[i] < '2' && w.buf[i+3] == ' ':
+			v = none // no area code, but a size, as in 120 240 1920x1080
+		default:
+			v = w.beforeExtension(i, v.n)
+		}
+
+		if v != none {
 			return v
 		}
 	}

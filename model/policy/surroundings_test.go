@@ -230,6 +230,22 @@ func TestRules_Neighbours(t *testing.T) {
 			"mobile 2024-2025", "I lost my phone. 12 345 others did too", "Phone\n12 345", "hotel 612 345 678",
 			"iPhone 15 128", "number 612 345 678", `{"phone_price":"12 345"}`, `[{"phone":""},"12 345"]`,
 			"Phone: 12 34", "0,0012345678", "1,012 345 678", "0123 4567 8901 2345", "13,178,002.113936031", "009900 389538 9c9c9c",
+
+			// Figures after words that don't always mean a telephone, and percentages.
+			"| Squamous cell | 120 (30.0) |", "White blood cell 4.5-11.0", "Desktop 61.3 58.9 55.0\nMobile 38.7 41.1 45.0",
+			"Browser: Chrome Mobile 120.0.6099.144", "const cell = 1000/60;", "| Mobile | 52 431 |", "The cell value is 4.5-11.0",
+			"Breakpoints: mobile (320-767), tablet (768-1023)", `<td>Mobile</td><td style="color:red">52 431</td>`,
+			`{"note":"cell 4.5-11.0"}`, "Phone: 120 (30.0%)", "Phone 12 345 (30.25 %)", "Mobile: 38.7 41.1 45.0%", "Phone: 12.5-13.5%",
+			"Telefon 1200 (30,5 %)", `{"phone":"120 (30%)"}`, "Phone: 38.75 41.15 45.05%", "Tel: 12.5 - 13.5\u00a0% more",
+			"Mobile: «84 23 30»", "Cell «612-345-678»", "Phone: «612.345.678»", "Tél. «6.12.34.56.78»", "Phone: «1.300.655.506»",
+			"Mobile: «6.12.34.56.78»", "**Cell (work):** «84 23 30»", `{"cell":"«6.12.34.56.78»"}`, `{"mobile":["a","«84 23 30»"]}`,
+			"my mobile is «84 23 30»", "Mobile no. «6.12.34.56.78»", "Phone «84 23 30»", "cell «612 3456»",
+			"Phone: «612 345 678» 50% off", "?phone=«612-345-678»%20now", "Phone: «612 34 56 78»,50%",
+
+			// Extensions.
+			"Call me at «(415) 555-0100»x123", "«415-555-0100»x123", "Desk: «+1-415-555-0100»x123", "«+44 20 7946 0958»x12",
+			"«+442079460958»x12.", "«001-415-555-0100»x12345", "«415.555.0100»X7", "«415 555 0100»ext. 12", "«1-415-555-0100»x1 or",
+			"panel 030 1200 600x400", "120 240 1920x1080", "415-555-0100xy", "415-555-0100x12ab", "001234567 0x10", "+12345678901extra",
 		},
 		policy.SSN: {
 			`{"account_holder_ssn":"«536-90-4399»"}`, "Social Security No. «536904399»", `{"ssn":"«536904399»"}`,
