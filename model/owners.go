@@ -49,6 +49,17 @@ func (l *listing) automatic(tenantID string) []Backend {
 	return append(own, shared...)
 }
 
+// getsOwnCanary reports whether a call is in the share of a canary at one of its tenant's backends.
+func (l *listing) getsOwnCanary(q RouteQuery) bool {
+	if q.Canary == nil || q.CanaryBucket > q.Canary.Percent {
+		return false
+	}
+
+	name, _, _ := strings.Cut(q.Canary.Model, "/")
+	e := l.byName[name]
+	return e != nil && e.ownedBy(q.Tenant.ID) && q.Tenant.MayUseBackend(name)
+}
+
 // backendsFor returns the backends that may answer a tenant's call of ref.
 func (l *listing) backendsFor(t *tenancy.Tenant, ref string) []Backend {
 	ids := []string{ref}

@@ -95,6 +95,9 @@ func (g *Gateway) query(ctx context.Context, caller Caller, op, ref string) (Rou
 	if canary := l.canary(ref); canary != nil && op == OpChat {
 		q.Canary, q.CanaryBucket = canary, canary.bucket(caller)
 	}
+	if l.getsOwnCanary(q) { // which must not fall back to another tenant's backend
+		q.Backends = l.automatic(caller.Tenant.ID)
+	}
 	return q, nil
 }
 

@@ -45,8 +45,12 @@ func TestBackends_OfTenants(t *testing.T) {
 	answers(b, "tier:balanced", "two")
 	cli("other tenants' prompts", "models", "tier", "premium", atOne)
 	answers(b, "tier:premium", "one")
+	cli("", "models", "tier", "premium", atOne, "--canary", atTwo, "--percent", "100")
+	answers(b, "tier:premium", "two")
 	key := two.Key
 	two.SetKey("revoked")
+	answers(b, "tier:premium", "") // its own canary doesn't fall back to another tenant's backend
+	answers(c, "tier:premium", "one")
 	answers(b, "tier:fast", "")
 	answers(b, "tier:balanced", "")
 	two.SetKey(key)
