@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/tenancy"
@@ -80,7 +81,7 @@ func withoutAnnotations(schema json.RawMessage, named bool) json.RawMessage {
 
 // forTarget returns an event of the journal as it is sent to the current target, which must not learn
 // who else was asked. The id of a route that uses offers names the first seller.
-func forTarget(f *run.Forwarding, raw []byte) ([]byte, error) {
+func forTarget(f *run.Forwarding, agentID string, raw []byte) ([]byte, error) {
 	v, err := event.ScanOwn(raw)
 	if err != nil || event.Type(v.Type) != event.RunForwarded {
 		return slices.Clone(raw), err
@@ -90,7 +91,7 @@ func forTarget(f *run.Forwarding, raw []byte) ([]byte, error) {
 	case p.Organization != t.Organization && max(p.Hop, 1) == hopNumber(f):
 		p.Organization, p.StackID, p.RouteID = query.WithheldName, query.WithheldName, ""
 		p.RedactedBy = nil
-	case p.Organization == t.Organization && t.Terms != nil && !strings.Contains(p.RouteID, t.Organization):
+	case p.Organization == t.Organization && mayNameOther(f, agentID, p.RouteID):
 		p.RouteID = ""
 	case !p.Moved:
 		return slices.Clone(raw), nil
@@ -99,6 +100,32 @@ func forTarget(f *run.Forwarding, raw []byte) ([]byte, error) {
 	p.Moved = false
 	body, err := payload.Encode(&p)
 	return bytes.Replace(raw, v.Payload, body, 1), err
+}
+
+// mayNameOther reports whether a route's id may name another organisation than the current target.
+func mayNameOther(f *run.Forwarding, agentID, routeID string) bool {
+	current := f.Target()
+	if current.Terms != nil && !strings.Contains(routeID, current.Organization) {
+		return true
+	}
+
+	asInID := func(name string) string { return strings.ReplaceAll(name, ".", "_") } // as "offers use" writes it
+	routeID = asInID(routeID)
+
+	isNamedRival := func(t run.Target) bool {
+		isRival := !t.Local && t.Organization != "" && t.Organization != current.Organization
+		return isRival && strings.Contains(routeID, asInID(t.Organization))
+	}
+	if slices.ContainsFunc(f.Targets, isNamedRival) {
+		return true
+	}
+
+	// A seller that is down isn't among the run's targets, but "offers use" has named the route after it.
+	own := asInID(string(id.Route) + current.Organization + "_" + agentID)
+	mayBeCut := len(routeID) == id.MaxLen
+	ofOffer := strings.HasSuffix(routeID, asInID("_"+agentID)) && routeID != asInID(string(id.Route)+agentID)
+	namesSeller := ofOffer || mayBeCut
+	return namesSeller && !strings.HasPrefix(own, routeID)
 }
 
 // Outbound is the content of a run as it is sent to its executor.

@@ -203,7 +203,7 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 		for n := uint64(1); n <= f.Mark && f.Phase != run.Held; n++ {
 			raw, err := event.Get(r, l.TenantID, l.RunID, n)
 			if err == nil {
-				raw, err = forTarget(&f.Forwarding, raw)
+				raw, err = forTarget(&f.Forwarding, st.AgentID, raw)
 			}
 			if err != nil {
 				return err
