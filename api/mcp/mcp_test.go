@@ -89,7 +89,8 @@ func TestSchemas(t *testing.T) {
 	}
 	for _, schema := range []string{
 		`{"pattern":"(?i)a"}`, `{"pattern":"[[:alpha:]]"}`, `{"patternProperties":{"a\\_":true}}`, `{"items":{"$id":"urn:x"}}`,
-		`{"prefixItems":[true],"items":false}`,
+		`{"prefixItems":[true],"items":false}`, `{"pattern":"^*.pdf$"}`, `{"pattern":"^?[0-9]+$"}`,
+		`{"properties":{"a":{"default":{}}},"items":{"$ref":"#/properties/a/default"}}`,
 	} {
 		if got := toolWith(t, schema).OutputSchema; got != nil {
 			t.Errorf("clients are to compile %s", got)

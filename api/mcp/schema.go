@@ -106,7 +106,7 @@ type embedding struct {
 }
 
 // rewrite returns a schema or a list of schemas with adjusted references. It drops "format", which
-// the node doesn't enforce and clients do.
+// the node doesn't enforce and clients do, and unknown keywords, to which a client may give a meaning.
 func (e *embedding) rewrite(raw json.RawMessage) json.RawMessage {
 	var list []json.RawMessage
 	if len(raw) > 0 && raw[0] == '[' && json.Unmarshal(raw, &list) == nil {
@@ -131,13 +131,13 @@ func (e *embedding) rewrite(raw json.RawMessage) json.RawMessage {
 		case "enum":
 			e.unportable = e.unportable || string(encode(value)) == "[]"
 		case "$ref":
-			if !portableRef.MatchString(text) {
+			if !portableRef.MatchString(text) || strings.Contains(strings.ToUpper(text), "%2F") {
 				e.unportable = true
 				continue
 			}
 			s[keyword] = encode("#" + e.at + text[1:])
 		case "pattern":
-			e.unportable = e.unportable || !portablePattern.MatchString(text)
+			e.unportable = e.unportable || !isPortablePattern(text)
 		case "id", "nullable", "$async", "$anchor", "$dynamicRef", "$recursiveRef", "minContains":
 			e.unportable = true
 		case "items", "prefixItems", "additionalItems", "unevaluatedItems", "contains", "additionalProperties",
@@ -147,25 +147,54 @@ func (e *embedding) rewrite(raw json.RawMessage) json.RawMessage {
 		case "properties", "patternProperties", "$defs", "definitions", "dependentSchemas", "dependencies":
 			members := parseSchema(value)
 			for name := range members {
-				e.unportable = e.unportable || keyword == "patternProperties" && !portablePattern.MatchString(name)
+				e.unportable = e.unportable || keyword == "patternProperties" && !isPortablePattern(name)
 				members[name] = e.rewrite(members[name])
 			}
 			s[keyword] = encode(members)
+		default:
+			if !slices.Contains(plainKeywords, keyword) {
+				delete(s, keyword)
+			}
 		}
 	}
 	return encode(s)
 }
 
+// plainKeywords are the known keywords whose values are no schemas, and need no rewriting.
+var plainKeywords = []string{
+	"type", "const", "required", "dependentRequired", "multipleOf", "minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum",
+	"minLength", "maxLength", "minItems", "maxItems", "uniqueItems", "maxContains", "minProperties", "maxProperties",
+	"title", "description", "default", "examples", "deprecated", "readOnly", "writeOnly", "$comment",
+	"contentEncoding", "contentMediaType",
+}
+
 // portableRef matches the references to places that rewrite visits.
-var portableRef = regexp.MustCompile(`^#($|/(\$defs|definitions|properties|items|allOf|anyOf|oneOf)(/|$))`)
+var portableRef = regexp.MustCompile(`^#(/(` +
+	`items|additionalItems|unevaluatedItems|contains|additionalProperties|unevaluatedProperties|propertyNames|not|if|then|else|` +
+	`(items|prefixItems|allOf|anyOf|oneOf)/\d+|` +
+	`(properties|patternProperties|\$defs|definitions|dependentSchemas|dependencies)/[^/]*))*$`)
+
+// isPortablePattern reports whether ECMAScript's Unicode mode reads a regular expression as Go does.
+func isPortablePattern(pattern string) bool {
+	return portablePattern.MatchString(pattern) && !repeatedAnchor.MatchString(escapeOrClass.ReplaceAllString(pattern, "a"))
+}
+
+var (
+	// repeatedAnchor matches a quantifier after ^ or $, which only Go allows.
+	repeatedAnchor = regexp.MustCompile(`[$^][*+?{]`)
+	escapeOrClass  = regexp.MustCompile(portableEscape + `|` + portableClass)
+)
 
 // portablePattern matches the regular expressions whose syntax Go shares with ECMAScript's Unicode mode.
 var portablePattern = regexp.MustCompile(`^(?:` +
-	`[^\\\[\]{}(]|` + portableEscape + `|\{\d+(?:,\d*)?\}|` + // a character, or a repetition
+	`[^\\\[\]{}(]|` + portableEscape + `|` + portableRepetition + `|` + // a character, or a repetition
 	`\(+(?:\?:|[^?\\\[\]{}(]|` + portableEscape + `|` + portableClass + `)|` + // a group without flags or a name
 	portableClass + `)*$`)
 
 const (
+	// Go takes a count with a leading zero for literal text.
+	portableRepetition = `\{(?:0|[1-9]\d*)(?:,(?:0|[1-9]\d*)?)?\}`
+
 	portableEscape = `\\[dDwWsSnrt.*+?()\[\]{}|^$\\/]`
 	portableClass  = `\[\^?-?(?:[^\\\[\]-](?:-[^\\\[\]-])?|\\-|` + portableEscape + `)+-?\]`
 )
