@@ -2,6 +2,7 @@ package production
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -224,19 +225,19 @@ func (a Answers) apart() error {
 }
 
 // create writes a new file, completely or not at all.
-func create(name, text string, mode os.FileMode) error {
-	f, err := os.OpenFile(name+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, mode)
+func create(name, text string, mode os.FileMode) (err error) {
+	// Unlike os.CreateTemp and a later chmod, this respects the umask.
+	f, err := os.OpenFile(name+"."+rand.Text()+".tmp", os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, os.Remove(f.Name())) }()
+
 	_, err = f.WriteString(text)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Link(f.Name(), name); err != nil { // unlike a rename, it never replaces a file
-		return err
-	}
-	return os.Remove(f.Name())
+	return os.Link(f.Name(), name) // unlike a rename, it never replaces a file
 }
 
 // lines returns the lines on which the answers stand in a text: organization, nodes.ID, names[0]. It knows none of a text that isn't YAML;

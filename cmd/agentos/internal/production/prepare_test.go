@@ -78,6 +78,25 @@ func TestPrepare_again(t *testing.T) {
 	}
 }
 
+// A user's file is kept, even if its name suits a temporary copy of a generated one.
+func TestPrepare_keepsOtherFiles(t *testing.T) {
+	dir := t.TempDir()
+	draft := filepath.Join(dir, "stk_a.yaml.new")
+	if err := os.WriteFile(draft, []byte("mine"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := production.Prepare(dir, answers); err != nil {
+		t.Fatal(err)
+	}
+
+	if got, err := os.ReadFile(draft); string(got) != "mine" {
+		t.Errorf("got %q and %v, want the file unchanged", got, err)
+	}
+	if left, _ := filepath.Glob(filepath.Join(dir, "*.tmp")); len(left) > 0 {
+		t.Errorf("got the temporary files %v, want none", left)
+	}
+}
+
 // TestPrepare_gitignore checks a directory that also has a user's files. Git must ignore what the recovery
 // from a leak puts there, and the settings of a node that is added later.
 func TestPrepare_gitignore(t *testing.T) {
