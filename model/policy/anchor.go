@@ -13,6 +13,10 @@ type automaton struct {
 	accepts     [256]uint64 // the positions in anchors at which a byte may stand
 	first, last uint64      // the first and the last position of each anchor
 	size        int
+
+	// number is the last position of the anchor of numbers, and inNumber has the bytes that it accepts.
+	number   uint64
+	inNumber [256]bool
 }
 
 type byteSet func(byte) bool
@@ -62,6 +66,10 @@ var anchors = func() (a automaton) {
 	// The shortest number is a phone number of five digits and a separator.
 	inNumber := digit.or(separator)
 	a.add(digit, inNumber, inNumber, inNumber, inNumber, inNumber)
+	a.number = 1 << (a.size - 1)
+	for c := range a.inNumber {
+		a.inNumber[c] = inNumber(byte(c))
+	}
 
 	// An IPv6 address without "::" has at least six groups.
 	inGroups := hex.or(colon)
@@ -93,13 +101,18 @@ func shapeBytes(list []shape, i int) byteSet {
 // nextCandidates returns the first range at or after i in which a match of the built-in detectors may
 // begin. It is empty, at the end of the text, if there is none.
 func nextCandidates(text string, i int) (from, to int) {
-	state, first, last := uint64(1), anchors.first, anchors.last // a word may begin at i
-	for to = i; state&last == 0; to++ {
-		if to >= len(text) {
+	state := uint64(1) // a word may begin at i
+	for to = i; ; state &^= anchors.number {
+		state, to = nextAnchor(text, to, state)
+		found := state & anchors.last
+		if found == 0 {
 			return len(text), len(text)
 		}
-		state = (state*2 + first) & anchors.accepts[text[to]] // no last bit is set, so nothing carries
+		if found != anchors.number || mayBeNumber(text[to-numberAnchor:]) {
+			break
+		}
 	}
+
 	// Addresses begin with their word. So do numbers in JSON, which the scanner must read as a whole.
 	for from = max(i, to-anchorReach); from > i; from-- {
 		if c := text[from-1]; !is(c, cLocal) && c < 0x80 && c != ':' {
@@ -107,4 +120,49 @@ func nextCandidates(text string, i int) (from, to int) {
 		}
 	}
 	return from, to
+}
+
+// nextAnchor runs the automaton from i to the end of an anchor, or else of the text.
+func nextAnchor(text string, i int, state uint64) (_ uint64, end int) {
+	first, last := anchors.first, anchors.last
+	for ; uint(i) < uint(len(text)); i++ {
+		state = (state*2 + first) & anchors.accepts[text[i]] // no last bit is set, so nothing carries
+		if state&last != 0 {
+			return state, i + 1
+		}
+	}
+	return state, i
+}
+
+// numberAnchor is the length of the anchor of numbers.
+const numberAnchor = 6
+
+// mayBeNumber rules out the ids and prices that texts are full of. Only two values are shorter than
+// eight bytes: an IPv4 address of single digits, and a labelled phone number, which is neither a single
+// group nor a decimal number. text begins with the anchor.
+func mayBeNumber(text string) bool {
+	const long = 8
+
+	n := numberAnchor
+	for n < len(text) && n < long && anchors.inNumber[text[n]] {
+		n++
+	}
+	if n == long {
+		return true
+	}
+
+	for !is(text[n-1], cDigit) {
+		n--
+	}
+
+	stops := 0
+	for i := 1; i < n; i++ {
+		switch c := text[i]; {
+		case c == '.':
+			stops++
+		case !is(c, cDigit):
+			return n >= numberAnchor
+		}
+	}
+	return stops > 1
 }

@@ -18,7 +18,8 @@ var shortest = []string{
 	"1 (415)555-0123", "NO93\u00a08601\u00a01117\u00a0947", "MT84MALT011000012345MTLCAST001S", "o'hara@firm.de", "ann%40firm.de",
 	"hf_abcdefghijABCDEFGHIJ0123456789", "npm_abcdefghijABCDEFGHIJ0123456789", "xoxb-1a2b3c4d5e6f", "rk_live_a1b2c3d4e5",
 	"glpat-a1b2c3d4e5A1B2C3D4E5", "github_pat_a1b2c3d4e5A1B2C3D4E5x9", "AIzaa1b2c3d4e5A1B2C3D4E5a1b2c3d4e5A1B2C",
-	"ASIAIOSFODNN7EXAMPLE", strings.Repeat("name.", 20), "1e+", "some words without anything in them ",
+	"ASIAIOSFODNN7EXAMPLE", strings.Repeat("name.", 20), "1e+", "Phone: 12 345", "fax 1/2345", "tel (1)2345",
+	"some words without anything in them ",
 }
 
 // anchorCheck returns a check that text is redacted alike with and without anchors. An expression, even
@@ -68,6 +69,26 @@ func TestAnchors_MissNothing(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		check(rt, strings.Join(rapid.SliceOfN(pieces, 0, 24).Draw(rt, "pieces"), ""))
 	})
+}
+
+// Every number of up to eight bytes is found alike, whether or not it is taken for an id or a price.
+func TestAnchors_ShortNumbers(t *testing.T) {
+	t.Parallel()
+	check := anchorCheck(t)
+
+	var extend func(number string)
+	extend = func(number string) {
+		if len(number) >= 5 {
+			check(t, "Phone: "+number)
+			check(t, "Tel. ("+number+", or")
+		}
+		if len(number) < 8 {
+			for _, c := range "7. " {
+				extend(number + string(c))
+			}
+		}
+	}
+	extend("7")
 }
 
 func FuzzAnchors(f *testing.F) {

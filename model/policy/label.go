@@ -191,6 +191,10 @@ func hasAWSName(text string) bool {
 			}
 
 			i += n
+			if !afterAWSLetter(text, i) {
+				continue
+			}
+
 			word := text[i:min(i+len("key"), len(text))]
 			if strings.EqualFold(word, "key") && endsAWSName(text[:i]) {
 				return true
@@ -198,4 +202,20 @@ func hasAWSName(text string) bool {
 		}
 	}
 	return false
+}
+
+// afterAWSLetter quickly rules out most keys: "access" or "secret" ends before that at i.
+func afterAWSLetter(text string, i int) bool {
+	if i > 0 && !alnum(text[i-1]) {
+		i--
+	}
+	if i < len("secret") {
+		return false
+	}
+
+	const lowerCase = 0x20
+	last, beforeLast := text[i-1]|lowerCase, text[i-2]|lowerCase
+	endsAccess := beforeLast == 's' && last == 's'
+	endsSecret := beforeLast == 'e' && last == 't'
+	return endsAccess || endsSecret
 }
