@@ -13,6 +13,8 @@ const maxEntity = 10
 
 func beginsEscape(c byte) bool { return c == '\\' || c == '%' || c == '&' }
 
+func isSimpleEscape(c byte) bool { return c == 'n' || c == 't' || c == '"' || c == '/' }
+
 func hasEscapes(text []byte) bool {
 	return bytes.IndexByte(text, '\\') >= 0 || bytes.IndexByte(text, '%') >= 0 || bytes.IndexByte(text, '&') >= 0
 }
@@ -21,17 +23,18 @@ func hasEscapes(text []byte) bool {
 // number of levels of JSON, such as a document in the text of an MCP result.
 func unescape(text []byte) []byte {
 	plain := make([]byte, 0, len(text))
-	for len(text) > 0 {
-		n := 0
-		for n < len(text) && !beginsEscape(text[n]) {
-			n++
-		}
-		plain = append(plain, text[:n]...)
-		text = text[n:]
-
-		if len(text) > 0 {
-			plain, n = appendUnit(plain, text)
-			text = text[n:]
+	for i := 0; i < len(text); {
+		c := text[i]
+		switch {
+		case !beginsEscape(c):
+			plain = append(plain, c)
+			i++
+		case c == '\\' && i+1 < len(text) && isSimpleEscape(text[i+1]): // the common case, without a call
+			i++
+		default:
+			var size int
+			plain, size = appendUnit(plain, text[i:])
+			i += size
 		}
 	}
 	return plain
