@@ -302,6 +302,30 @@ func (f kindFunc) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMess
 func (kindFunc) Check(*agent.Tool) error                      { return nil }
 func (kindFunc) Repeatable(*agent.Tool, json.RawMessage) bool { return false }
 
+// The kind of an extension gets the masking of credentials without doing anything.
+func TestSet_Invoke_credentials(t *testing.T) {
+	const key = "key-0123456789abcdef"
+	quotes := kindFunc(func(_ context.Context, in *tool.Invocation) (json.RawMessage, error) {
+		if string(in.Input) == "{}" {
+			return json.RawMessage(`"got ` + key + `"`), nil
+		}
+		return nil, tool.MarkUnsent(fault.New(fault.InvalidRequest, "refused %s", key))
+	})
+	set := tool.New(tool.Options{Kinds: map[string]tool.Kind{"f": quotes}})
+	call := tooltest.Call{Tool: agent.Tool{ID: "tool.f", Kind: "f", Config: json.RawMessage(`{"url":7,"headers":{"X-Key":"` + key + `"}}`)}}
+
+	call.Input = `{}`
+	if out, _, err := set.Invoke(t.Context(), call.Invocation("tnt_a", "t")); string(out) != `"got ********"` {
+		t.Errorf("got %s and %v, want asterisks", out, err)
+	}
+
+	call.Input = `{"fail":true}`
+	_, _, err := set.Invoke(t.Context(), call.Invocation("tnt_a", "t"))
+	if !tool.Unsent(err) || fault.Of(err).Message != "refused ********" || strings.Contains(err.Error(), key) {
+		t.Errorf("got %v, want an unsent call's error with asterisks", err)
+	}
+}
+
 func TestSet_Invoke(t *testing.T) {
 	var kind kindFunc
 	set := tool.New(tool.Options{Kinds: map[string]tool.Kind{"f": kindFunc(func(ctx context.Context, in *tool.Invocation) (json.RawMessage, error) { return kind(ctx, in) })}})

@@ -222,6 +222,26 @@ func TestConfig(t *testing.T) {
 	}
 }
 
+// An authorization server may quote the whole request that it refuses.
+func TestToken_QuotedCredentials(t *testing.T) {
+	w := newWorld(t)
+	const secret = "client/secret+0123456789="
+	var encoded atomic.Value
+
+	w.Intercept(func(rw http.ResponseWriter, r *http.Request) bool {
+		if basic, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Basic "); ok {
+			encoded.Store(basic)
+		}
+		rw.Header().Set("Content-Type", "application/json")
+		rw.WriteHeader(http.StatusBadRequest)
+		fmt.Fprintf(rw, `{"error":"invalid_request","error_description":"got %s and %s"}`, encoded.Load(), secret)
+		return true
+	})
+
+	err := w.put(fmt.Sprintf(`{"grant":"client_credentials","client_id":"a","client_secret":%q,"token_url":%q}`, secret, w.Issuer+"/token"))
+	w.refused(err, "got ******** and ********")
+}
+
 // Microsoft Entra refuses the resource in a refresh. Only a dead grant ends a login.
 func TestRefresh_Refused(t *testing.T) {
 	w := newWorld(t).loggedIn()

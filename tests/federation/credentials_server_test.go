@@ -12,7 +12,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
@@ -92,7 +91,7 @@ func (q *quoter) serve(w http.ResponseWriter, r *http.Request) bool {
 	q.mu.Unlock()
 
 	said := fmt.Sprintf("quoted %s %s %s in %s", r.Header.Get("Authorization"), r.URL.RawQuery, known, r.Header.Get("X-Project-Id"))
-	reply := quoting{w: w, id: request.ID, said: said, text: string(rawjson.Quote(said))}
+	reply := quoting{w: w, id: request.ID, said: said, text: jsonString(said)}
 
 	status, err := strconv.Atoi(form)
 	switch {
@@ -118,6 +117,9 @@ type quoting struct {
 	id         json.RawMessage
 	said, text string
 }
+
+// jsonString returns a text of printable ASCII as a JSON string.
+func jsonString(text string) string { return strconv.Quote(text) }
 
 // escaped returns JSON as PHP, Gson and .NET write it.
 func escaped(text string) string {
@@ -177,11 +179,11 @@ func (q quoting) mcp(method, form string) {
 		response = q.result(`{"resultType":"complete","tools":[{"name":"call","description":%s,`+
 			`"inputSchema":{"type":"object","properties":{"text":{"description":%[1]s}}}}]}`, escaped(q.text))
 	case form == "plain":
-		response = q.result(content, rawjson.Quote(plainResult), "")
+		response = q.result(content, jsonString(plainResult), "")
 	case form == "text":
 		response = q.result(content, q.text, "")
 	case form == "escaped":
-		response = q.result(content, escaped(string(rawjson.Quote(`{"said":`+escaped(q.text)+`}`))), "")
+		response = q.result(content, escaped(jsonString(`{"said":`+escaped(q.text)+`}`)), "")
 	case form == "structured":
 		response = q.result(content, `""`, `,"structuredContent":{"said":`+q.text+`}`)
 	case form == "is-error":
@@ -203,7 +205,7 @@ func (q quoting) a2a(form string) {
 
 	switch form {
 	case "plain":
-		part = `{"text":` + string(rawjson.Quote(plainResult)) + `}`
+		part = `{"text":` + jsonString(plainResult) + `}`
 	case "escaped":
 		part = escaped(part)
 	case "structured":

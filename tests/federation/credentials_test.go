@@ -26,10 +26,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/tests/fake/collector"
 	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/fake/vendors"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -61,7 +61,18 @@ var quotedKinds = map[string]quotedKind{
 }
 
 // quotedStatuses are tried with each kind. Their body is an error.
-var quotedStatuses = []string{"200", "201", "304", "400", "401", "403", "404", "408", "409", "422", "429", "500", "502", "503", "504"}
+var quotedStatuses = []string{
+	"200", "201", "302", "304", "400", "401", "403", "404", "408", "409", "422", "429", "500", "502", "503", "504",
+}
+
+// statusesOf returns the statuses that are tried with a login. The short form has all of them only
+// for one with a header and one with OAuth.
+func statusesOf(login string) []string {
+	if form.Long() || login == "basic" || login == "secret" {
+		return quotedStatuses
+	}
+	return []string{"200", "400", "401", "500"}
+}
 
 // basicLogin is the value of the header with which a tool without OAuth logs in.
 var basicLogin = base64.StdEncoding.EncodeToString([]byte("ann:" + markedKey("password")))
@@ -140,9 +151,11 @@ func TestCredentials_Quoted(t *testing.T) {
 
 	w.buy(t, tools)
 	for _, tool := range tools {
-		for _, form := range slices.Concat(quotedKinds[tool.kind].forms, quotedStatuses, []string{"plain"}) {
+		for _, form := range slices.Concat(quotedKinds[tool.kind].forms, statusesOf(tool.login), []string{"plain"}) {
 			tool.runs[form] = w.callerOf(tool).Ask(t, tool.agentID(), "form:"+form)
 		}
+	}
+	for _, tool := range tools {
 		w.checkRuns(t, tool)
 	}
 	w.checkSoldTool(t)
@@ -324,7 +337,7 @@ func (w *credentialWorld) checkRuns(t *testing.T, tool *quotingTool) {
 			t.Errorf("%s: got %q, want it with the project's id", tool.name(), answer)
 		}
 
-		unchanged := strings.Contains(answer, plainResult) || strings.Contains(answer, string(rawjson.Quote(plainResult)))
+		unchanged := strings.Contains(answer, plainResult) || strings.Contains(answer, jsonString(plainResult))
 		if form == "plain" && !unchanged {
 			t.Errorf("%s: got %q, want it with %s", tool.name(), answer, plainResult)
 		}

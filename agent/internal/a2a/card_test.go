@@ -14,6 +14,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 )
 
 const (
@@ -47,6 +48,24 @@ func outcome(card string, o a2a.Options) string {
 		return fmt.Sprint(fault.Of(err).Details["reason"])
 	}
 	return c.Binding + " " + c.ProtocolVersion + " " + c.URL
+}
+
+// A card is masked after it has been verified, and keeps the key that its URL repeats from the tool's.
+func TestDecodeCard_credentials(t *testing.T) {
+	const inURL, inHeader = "url-0123456789abcdef", "header-0123456789abcdef"
+	card := strings.NewReplacer("<Trips> é", inURL+" "+inHeader, "/rpc", "/rpc?code="+inURL).Replace(canonical)
+
+	keys, err := a2a.ParseKeys(jwkOf(keyOf(1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := a2a.Options{URL: home + "?code=" + inURL, Keys: keys}
+	o.Credentials = mask.ForServer(o.URL, map[string]string{"X-Key": inHeader})
+
+	got, err := a2a.DecodeCard([]byte(signed(keyOf(1), `{"alg":"EdDSA"}`, card, card)), o)
+	if err != nil || got.Description != "******** ********" || got.URL != home+"/rpc?code="+inURL {
+		t.Errorf("got %+v and %v, want a masked description and the whole URL", got, err)
+	}
 }
 
 func TestDecodeCard(t *testing.T) {
