@@ -2482,7 +2482,7 @@ components:
               type: boolean
               nullable: true
               default: false
-              description: "With `true`, the model gets a placeholder for each redacted value, and the same value always has the same placeholder within a tenant. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text. So does the address of an image in an answer. On a route, this field has no effect: set the route's `restore_values`."
+              description: "With `true`, the model gets a placeholder for each redacted value, and within a tenant, the same value always has the same placeholder under rules of the same name. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text. So does the address of an image in an answer. On a route, this field has no effect: set the route's `restore_values`."
             report_only:
               type: boolean
               nullable: true
