@@ -65,7 +65,8 @@ those that are missing.
 	flags.StringArrayVar(&only, "only", nil,
 		"`KIND[/ID]` to import: "+kindList()+"; the id of memory is a namespace; may be repeated")
 	flags.BoolVar(&options.Overwrite, "overwrite", false, "also replace the selected records that differ")
-	flags.BoolVar(&options.DryRun, "dry-run", false, "write nothing, and print the summary with each namespace and each document that differs")
+	flags.BoolVar(&options.DryRun, "dry-run", false,
+		"write nothing, and print the summary with each namespace and each document that differs")
 	flags.StringVar(&options.SecretsOut, "secrets-out", "",
 		"directory for the generated secrets of new webhooks (WEBHOOK.secret) and triggers (SCHEDULE.trigger-secret)")
 	return cmd
