@@ -130,7 +130,8 @@ func TestCredentials_Quoted(t *testing.T) {
 	traces := collector.New()
 	t.Cleanup(traces.Close)
 
-	c := pairUp(t, 1, "--otlp-endpoint="+traces.URL, "--otlp-content", "--tool-networks=127.0.0.1/32")
+	// With the fast timing, a busy machine makes the node lose its leases, which interrupts calls.
+	c := pairUp(t, 1, "--otlp-endpoint="+traces.URL, "--otlp-content", "--tool-networks=127.0.0.1/32", "--timing=standard")
 	w := &credentialWorld{couple: c, seller: c.here, buyer: c.there, seen: evidence{}}
 	w.connectModel(t)
 	w.putWebhook(t)
@@ -154,8 +155,6 @@ func TestCredentials_Quoted(t *testing.T) {
 		for _, form := range slices.Concat(quotedKinds[tool.kind].forms, statusesOf(tool.login), []string{"plain"}) {
 			tool.runs[form] = w.callerOf(tool).Ask(t, tool.agentID(), "form:"+form)
 		}
-	}
-	for _, tool := range tools {
 		w.checkRuns(t, tool)
 	}
 	w.checkSoldTool(t)
