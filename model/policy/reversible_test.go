@@ -275,11 +275,17 @@ func TestReversible_RoundTrip(t *testing.T) {
 	parts := slices.DeleteFunc(slices.Clone(fragments), func(s string) bool {
 		return strings.Contains(s, "PRIVATE KEY")
 	})
+
+	// Outside JSON, the letters of an escape make an e-mail address of the git remote behind them.
+	escapedRemote := regexp.MustCompile(`\\\w+git@`)
+
 	rapid.Check(t, func(rt *rapid.T) {
 		file := strings.Join(rapid.SliceOfN(rapid.SampledFrom(parts), 0, 12).Draw(rt, "fragments"), "")
 		x := send(t, e, "tnt_a", userSays(file))
 		seen := x.sent.Messages[0].Content
-		if _, plain := whole(t, marking, "x "+file); len(x.found) == 0 && len(plain.Redactions) > 0 {
+
+		_, plain := whole(t, marking, "x "+file)
+		if len(x.found) == 0 && len(plain.Redactions) > 0 && !escapedRemote.MatchString(file) {
 			rt.Fatalf("the model sees %q", seen)
 		}
 		m := calling("write", string(rawjson.Quote(seen)))
