@@ -97,6 +97,7 @@ func providerRows(t *testing.T) []verdictRow {
 		{"it can't read its model's output", of(transport.Garbled), verdicts{"free", both, "given up", "buyer streak"}},
 		{"it times out", of(transport.TimedOut), verdicts{"free", both, "given up", "streak"}},
 		{"its rate limit", of(transport.Limited), verdicts{"free", both, "given up", "streak"}},
+		{"its rate limit, without a wait", repeated(of(transport.Limited)), verdicts{"fee", both, "given up", "streak"}},
 		{"it lacks the model", of(transport.NoModel), verdicts{"free", both, "given up", ""}},
 		{"it refuses the key", of(transport.KeyRefused), verdicts{"free", both, "given up", everyone + " streak"}},
 		{"the key can't be read", of(transport.KeyUnreadable), verdicts{"free", both, "given up", everyone + " streak"}},

@@ -51,8 +51,8 @@ func (b Blame) OnExecutor(t event.Type, body []byte) bool {
 	}
 
 	// The node has stopped, or repeats the call at another member or in another form. If that doesn't
-	// help, the next call or the run fails.
-	repeatedAtOnce := p.RetryInMS != nil && *p.RetryInMS == 0
+	// help, the next call or the run fails. After a rate limit, the call waits in the limiter instead.
+	repeatedAtOnce := p.RetryInMS != nil && *p.RetryInMS == 0 && p.Error.Code != fault.RateLimited
 	ofNode := p.Lost || repeatedAtOnce
 	if t == event.ModelCompleted && ofNode {
 		return false

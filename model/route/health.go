@@ -243,7 +243,8 @@ func (h *health) open(backend string) (n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for key, c := range h.circuits {
-		if c.IsOpen() && (key == backend || c.reach == everybody && strings.HasPrefix(key, backend+"/")) {
+		ofBackend := key == backend || strings.HasPrefix(key, backend+"/")
+		if ofBackend && c.IsOpen() && c.reach == everybody {
 			n++
 		}
 	}

@@ -104,7 +104,7 @@ func (r *Router) Outcomes() map[string]Outcome {
 	}
 
 	for backend, c := range h.circuits {
-		if c.cause == causeUnreachable { // never that of a model
+		if c.cause == causeUnreachable && c.reach == everybody { // never that of a model
 			o := outcomes[backend]
 			o.Unreachable = true
 			outcomes[backend] = o

@@ -96,7 +96,8 @@ func (end *ending) judgeModel(found *Evidence) {
 	reason := e.Details["reason"]
 
 	ofCaller := e.Cause() != "" || event.CallersLimit(e.Details) || e.Code == fault.Conflict
-	repeatedAtOnce := end.RetryInMS != nil && *end.RetryInMS == 0 // as at another member
+	noPause := end.RetryInMS != nil && *end.RetryInMS == 0
+	repeatedAtOnce := noPause && e.Code != fault.RateLimited // as at another member; a limited call is queued
 	ofNode := end.Lost || repeatedAtOnce || reason == outputlimit.ReasonDiscarded
 	if ofCaller || ofNode {
 		return

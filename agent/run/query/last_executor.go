@@ -55,8 +55,12 @@ func failedAtPeer(r storage.Reader, st *state.State) bool {
 	}
 
 	f, err := state.ReadForwarding(r, st.Keys)
-	if err != nil || f.Phase == run.Held {
+	if err != nil {
 		return false
+	}
+	if f.Phase == run.Held { // the peer may have refused it until its time was over
+		kept, err := keptByOrigin(r, st, f)
+		return !kept && err == nil
 	}
 
 	var blame run.Blame

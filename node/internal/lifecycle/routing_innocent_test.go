@@ -177,6 +177,24 @@ func TestSticky_MarkAndFailedTurn(t *testing.T) {
 	})
 }
 
+// A seller that has no room for any run refuses a turn until its deadline, without ever failing it.
+func TestSticky_MarkAndRefusedTurn(t *testing.T) {
+	inRoutingMarket(t, plan{}, func(m *routingMarket) {
+		globex, _ := m.trade(onFailure("avoid"), 1, 0)
+		m.turns(1, "lamp")
+
+		peering, err := globex.org.operator.GetPeering(m.w.ctx(), "prg_"+m.buyer.org.name+"_globex")
+		m.w.must(err)
+
+		peering.Exports[0].Quotas = &client.GrantQuotas{MaxConcurrentRuns: new(int64(0))}
+		_, err = globex.org.operator.PutExports(m.w.ctx(), peering.ID, peering.Exports)
+		m.w.must(err)
+		<-time.After(markArrives)
+
+		m.wantPlaces("a refused turn", m.places(m.buyer, 3, turnOf(0, "desk")), "-", "initech", "initech")
+	})
+}
+
 func (m *routingMarket) loseModel(p *party) {
 	_, err := p.PutAgent(m.w.ctx(), routedAgentID, client.Agent{ModelRef: "gone/chat"})
 	m.w.must(err)
