@@ -164,7 +164,7 @@ func (n *Node) newMembership(members *registry.MemberCache, log *zap.Logger) *cl
 		Transport:        c.transport,
 		Log:              n.w.replica,
 		Seal:             c.credentials.seal,
-		ShareSeal:        n.o.Mode != Prod,
+		ShareSeal:        n.sharesSeal,
 		Gossip:           func() *gossip.Pool { return c.gossip },
 		Self:             n.self,
 		Life:             n.o.CertificateLife,

@@ -127,6 +127,17 @@ func (n *Node) setup(ctx context.Context) (s eligibility.Setup, err error) {
 	return s, err
 }
 
+// sharesSeal reports whether joining nodes get the seal key. The node's own mode doesn't suffice to
+// allow that, because a member of a production cluster may have been started without its settings.
+func (n *Node) sharesSeal(r storage.Reader) bool {
+	if n.o.Mode == Prod {
+		return false
+	}
+
+	_, err := tenancy.GetTenant(r, PlatformTenantID) // only prod creates it
+	return fault.Is(err, fault.NotFound)
+}
+
 func (n *Node) compareSealKey(ctx context.Context) (eligibility.SealKey, error) {
 	seal := n.cluster.credentials.seal
 	if seal == nil {

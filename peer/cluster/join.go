@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	// JoinPath is the path of the join protocol's only call.
+	// JoinPath is the path at which a node asks to become a member.
 	JoinPath = "/v1/cluster:join"
 	// MaxJoinBody limits the body of an unauthenticated request to JoinPath, in bytes.
 	MaxJoinBody     = 64 << 10
@@ -67,7 +67,7 @@ type JoinResponse struct {
 	GossipSeeds []string `json:"gossip_seeds"`
 	// Drill confines a new member of a drill from its start.
 	Drill *drill.State `json:"drill,omitempty"`
-	// SealKey is sent in demo mode only; otherwise an operator gives each node the key.
+	// SealKey is never sent in a production cluster, whatever the mode of the admitting member.
 	SealKey []byte `json:"seal_key,omitempty"`
 	// Proof answers the proof of a node that joins with a secret: this member knows the secret too, and vouches for the CA.
 	Proof string `json:"proof,omitempty"`

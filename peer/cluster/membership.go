@@ -44,8 +44,9 @@ type MembershipOptions struct {
 	Log       Log
 	// Seal decrypts the cluster's secrets; nil means that this node can't sign certificates.
 	Seal *trust.SealKey
-	// ShareSeal sends the seal key to joining nodes. It is for demo mode only.
-	ShareSeal bool
+	// ShareSeal reports whether a joining node gets the seal key, given a state of the store that
+	// includes its admission. Nil means never.
+	ShareSeal func(storage.Reader) bool
 	// Gossip returns the gossip pool.
 	Gossip func() *gossip.Pool
 	// Self returns this node's own row as it should be in the member list.
@@ -133,10 +134,11 @@ func (m *Membership) admit(ctx context.Context, pub *ecdsa.PublicKey, r *JoinReq
 		return nil, err
 	}
 	a := &JoinResponse{Certificate: string(cert), CABundle: string(c.Bundle()), ClusterID: c.ID, Organization: c.Organization, TrustDomain: c.TrustDomain, GossipKeys: m.o.Gossip().Keys(), Servers: []string{}, GossipSeeds: []string{}}
-	if m.o.ShareSeal && m.o.Seal != nil {
-		a.SealKey = m.o.Seal[:]
-	}
 	err = m.o.Store.View(ctx, storage.Read{MinIndex: index}, func(s storage.Snapshot) (err error) {
+		if m.o.Seal != nil && m.o.ShareSeal != nil && m.o.ShareSeal(s) {
+			a.SealKey = m.o.Seal[:]
+		}
+
 		if a.Drill, err = drill.Get(s); err != nil {
 			return err
 		}
@@ -149,9 +151,13 @@ func (m *Membership) admit(ctx context.Context, pub *ecdsa.PublicKey, r *JoinReq
 		}
 		return err
 	})
+	if err != nil {
+		return nil, err
+	}
+
 	m.log.Info("node admitted to cluster",
 		zap.String("member", r.Member.StackID), zap.String("server_id", r.Member.ServerID), zap.String("replaces", replaces), zap.String("by", by.Principal))
-	return a, err
+	return a, nil
 }
 
 // replaceable returns the server id that a joining node with this key replaces under its stack id, provided that the old server no
