@@ -165,6 +165,7 @@ func setMember(state registry.MemberState) func(*call) error {
 var joinRoutes = []Route{
 	{Method: "POST", Template: cluster.JoinPath, Open: true, MaxBody: cluster.MaxJoinBody, wait: never, serve: (*call).joinCluster},
 	{Method: "POST", Template: cluster.InitPath, Open: true, MaxBody: cluster.MaxJoinBody, wait: never, serve: (*call).initCluster},
+	{Method: "POST", Template: cluster.SetupPath, Open: true, MaxBody: cluster.MaxJoinBody, wait: never, serve: (*call).sendSetup},
 }
 
 // JoinHandler serves the join requests of new nodes, which need no certificate.

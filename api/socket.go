@@ -4,16 +4,21 @@ import (
 	"net/http"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/cluster"
 )
 
 // socketRoutes are the routes that only the socket in the node's data directory serves. Whoever can open it owns the store, so that a
 // credential would prove nothing more.
 var socketRoutes = []Route{
 	{Method: "POST", Template: "/v1/admin:recover", Open: true, wait: never, serve: (*call).recoverAdmin},
+	{
+		Method: "POST", Template: cluster.CreateSetupPath, Open: true, MaxBody: cluster.MaxCreateSetupBody, wait: never,
+		serve: (*call).createSetup,
+	},
 }
 
-// SocketHandler serves the socket in the node's data directory: what needs no credential elsewhere, the state of the cluster, and the
-// recovery of an administrator's key.
+// SocketHandler serves the socket in the node's data directory: what needs no credential elsewhere, the state of the cluster, the
+// recovery of an administrator's key, and the files for a new node.
 func (s *Server) SocketHandler() http.Handler { return s.handler(s.socket) }
 
 // readableAtSocket returns the routes of the API that the socket serves too.

@@ -36,6 +36,8 @@ type Setting struct {
 	Reload bool
 	// Secret says that the value is never printed.
 	Secret bool
+	// Local says that the value describes one machine, so a new member doesn't inherit it.
+	Local bool
 
 	oneOf       string        // the allowed values, separated by ", "; "" allows all
 	least, most time.Duration // the limits of a number or a duration; both 0 mean no limits

@@ -17,28 +17,28 @@ var sections = []struct {
 			Name: "mode", Default: "demo", oneOf: "demo, dev, prod",
 			Doc: "demo, dev or prod. prod refuses plain HTTP and missing secrets, seeds no samples, and keeps admin calls on the admin listener.",
 		},
-		{Name: "stack-id", Doc: "This node's name in its cluster. If it is left out, one is generated and stored in the data directory."},
+		{Name: "stack-id", Local: true, Doc: "This node's name in its cluster. If it is left out, one is generated and stored in the data directory."},
 		{Name: "organization", Default: "local", Doc: "The organisation this node belongs to."},
 		{Name: "trust-domain", Doc: "The organisation's SPIFFE trust domain. ORGANIZATION.agentos.internal when left out."},
 		{Name: "region", Default: "local", Doc: "Region of the node. A run that is bound to a region stays on nodes of that region."},
 	}},
 	{"Startup", []Setting{
-		{Name: "data-dir", Default: "agentos-data", Doc: "Directory for all data of the node, mode 0700. Only one process can use it at a time."},
+		{Name: "data-dir", Local: true, Default: "agentos-data", Doc: "Directory for all data of the node, mode 0700. Only one process can use it at a time."},
 		{
-			Name: "init",
-			Doc:  "Create a new cluster if the data directory is empty; it has no effect if the directory already belongs to a node. The first platform_admin key is written to platform_admin.key in the data directory.",
+			Name: "init", Local: true,
+			Doc: "Create a new cluster if the data directory is empty; it has no effect if the directory already belongs to a node. The first platform_admin key is written to platform_admin.key in the data directory.",
 		},
 		{
-			Name: "join",
-			Doc:  "Cluster addresses of all nodes, separated by commas; this node's own may be among them, and a name may resolve to several addresses. With an empty data directory, the node waits until one of them admits it, and never creates a cluster by itself. After the node has joined, it uses the addresses only to find members that have moved.",
+			Name: "join", Local: true,
+			Doc: "Cluster addresses of all nodes, separated by commas; this node's own may be among them, and a name may resolve to several addresses. With an empty data directory, the node waits until one of them admits it, and never creates a cluster by itself. After the node has joined, it uses the addresses only to find members that have moved.",
 		},
-		{Name: "join-secret-file", Doc: "File that holds the join secret, which lets the nodes that it names join and rejoin (agentos cluster secret create)."},
-		{Name: "join-token", Secret: true, Doc: "The join token that a member has issued. Refused in prod: use --join-token-file there."},
-		{Name: "join-token-file", Doc: "File that holds the join token."},
+		{Name: "join-secret-file", Local: true, Doc: "File that holds the join secret, which lets the nodes that it names join and rejoin (agentos cluster secret create)."},
+		{Name: "join-token", Local: true, Secret: true, Doc: "The join token that a member has issued. Refused in prod: use --join-token-file there."},
+		{Name: "join-token-file", Local: true, Doc: "File that holds the join token."},
 	}},
 	{"Listeners", []Setting{
-		{Name: "api-listen", Default: "127.0.0.1:8420", Doc: "Address of the API (both stacks). Plain HTTP is served on loopback only."},
-		{Name: "api-advertise", Doc: "HOST:PORT at which clients reach the API; the listen address when left out."},
+		{Name: "api-listen", Local: true, Default: "127.0.0.1:8420", Doc: "Address of the API (both stacks). Plain HTTP is served on loopback only."},
+		{Name: "api-advertise", Local: true, Doc: "HOST:PORT at which clients reach the API; the listen address when left out."},
 		{
 			Name: "api-allow-origins",
 			Doc:  "Origins whose web pages may call the API from a browser, such as https://app.example.com, separated by commas; * allows all. None when left out. A page still needs an API key, and anyone who can open the page can read that key.",
@@ -49,10 +49,10 @@ var sections = []struct {
 				"address in the audit log and in rate limits comes from X-Forwarded-For. If a proxy has " +
 				"replaced Host with the node's own address, links use X-Forwarded-Host. None when left out.",
 		},
-		{Name: "federation-listen", Default: ":8421", Doc: "Address for the nodes of other organisations. Mutual TLS only."},
-		{Name: "federation-advertise", Doc: "HOST:PORT at which peers reach the federation listener, or none if they can't: the node then opens a tunnel to each peer."},
+		{Name: "federation-listen", Local: true, Default: ":8421", Doc: "Address for the nodes of other organisations. Mutual TLS only."},
+		{Name: "federation-advertise", Local: true, Doc: "HOST:PORT at which peers reach the federation listener, or none if they can't: the node then opens a tunnel to each peer."},
 		{
-			Name: "federation-web-listen",
+			Name: "federation-web-listen", Local: true,
 			Doc: "Address at which other organisations connect through an ingress that terminates TLS. " +
 				"It serves plain HTTP: WebSockets that carry mutual TLS. None when left out.",
 		},
@@ -61,16 +61,16 @@ var sections = []struct {
 			Doc: "HTTP proxy for connections to other organisations: http[s]://[USER:PASSWORD@]HOST:PORT, " +
 				"or env for HTTPS_PROXY and NO_PROXY. None when left out.",
 		},
-		{Name: "cluster-listen", Default: ":8422", Doc: "Address for the other members of the cluster. Mutual TLS only."},
-		{Name: "cluster-advertise", Doc: "HOST:PORT at which members reach the cluster listener."},
-		{Name: "gossip-listen", Default: ":8423", Doc: "Address for gossip, TCP and UDP. Encrypted with the cluster's key."},
-		{Name: "gossip-advertise", Doc: "HOST:PORT at which members reach the gossip listener."},
-		{Name: "admin-listen", Default: "127.0.0.1:8424", Doc: "Address of /metrics, /debug/pprof/ and the admin calls. Plain HTTP is served on loopback only."},
-		{Name: "metrics-listen", Doc: "Additional address that serves only /metrics, for a Prometheus on another machine. It is always plain HTTP, without a key. None when left out."},
+		{Name: "cluster-listen", Local: true, Default: ":8422", Doc: "Address for the other members of the cluster. Mutual TLS only."},
+		{Name: "cluster-advertise", Local: true, Doc: "HOST:PORT at which members reach the cluster listener."},
+		{Name: "gossip-listen", Local: true, Default: ":8423", Doc: "Address for gossip, TCP and UDP. Encrypted with the cluster's key."},
+		{Name: "gossip-advertise", Local: true, Doc: "HOST:PORT at which members reach the gossip listener."},
+		{Name: "admin-listen", Local: true, Default: "127.0.0.1:8424", Doc: "Address of /metrics, /debug/pprof/ and the admin calls. Plain HTTP is served on loopback only."},
+		{Name: "metrics-listen", Local: true, Doc: "Additional address that serves only /metrics, for a Prometheus on another machine. It is always plain HTTP, without a key. None when left out."},
 	}},
 	{"Keys and certificates", []Setting{
-		{Name: "api-tls-cert-file", Reload: true, Doc: "Certificate chain of the API and admin listeners, PEM. The file is read again when it changes, and on SIGHUP."},
-		{Name: "api-tls-key-file", Reload: true, Doc: "Private key of this certificate, PEM. It is read again with the certificate."},
+		{Name: "api-tls-cert-file", Local: true, Reload: true, Doc: "Certificate chain of the API and admin listeners, PEM. The file is read again when it changes, and on SIGHUP."},
+		{Name: "api-tls-key-file", Local: true, Reload: true, Doc: "Private key of this certificate, PEM. It is read again with the certificate."},
 		{
 			Name: "outbound-ca-file",
 			Doc:  "CA certificates, PEM, that are trusted in addition to the system's for model backends, issuers, S3, collectors, webhooks and tools.",
@@ -79,8 +79,8 @@ var sections = []struct {
 			Name: "federation-web-ca-file",
 			Doc:  "CAs, in addition to the system's, for the ingresses of other organisations and for a proxy that inspects TLS, PEM.",
 		},
-		{Name: "ca-cert-file", Doc: "Certificate of your own CA for the organisation, PEM; read when the cluster is created, which otherwise generates a CA. Its only URI SAN must be spiffe://TRUST_DOMAIN."},
-		{Name: "ca-key-file", Doc: "Private key of this CA, PKCS #8 PEM. It is stored encrypted, so that the cluster can sign the certificates of nodes that join."},
+		{Name: "ca-cert-file", Local: true, Doc: "Certificate of your own CA for the organisation, PEM; read when the cluster is created, which otherwise generates a CA. Its only URI SAN must be spiffe://TRUST_DOMAIN."},
+		{Name: "ca-key-file", Local: true, Doc: "Private key of this CA, PKCS #8 PEM. It is stored encrypted, so that the cluster can sign the certificates of nodes that join."},
 		{Name: "seal-key-file", Doc: "Key that encrypts secrets in the store (32 bytes, base64). Required in prod. Like every setting with a secret, it takes a file, credential:NAME or command:COMMAND."},
 		{Name: "seal-key-command", Doc: "Command that prints the seal key."},
 		{Name: "gossip-key-file", Doc: "Key that encrypts gossip (32 bytes, base64); read when a cluster is created. Required in prod."},
@@ -131,7 +131,7 @@ var sections = []struct {
 	}},
 	{"Limits", []Setting{
 		{
-			Name: "workers", most: 100_000,
+			Name: "workers", Local: true, most: 100_000,
 			Doc: "How many runs this node executes at the same time. 0 derives the number from memory-limit.",
 		},
 		{
@@ -149,7 +149,7 @@ var sections = []struct {
 		},
 		{Name: "disk-floor", Default: "256MiB", most: 1 << 62, Doc: "Free disk space below which new work is refused."},
 		{
-			Name: "memory-limit", Default: "0", most: 1 << 62,
+			Name: "memory-limit", Local: true, Default: "0", most: 1 << 62,
 			Doc: "Soft limit of the Go heap. 0 means 90 % of the cgroup's limit, or half of the machine's memory if there is none. GOMEMLIMIT overrides it.",
 		},
 		{Name: "gc-percent", Default: "400", least: 10, most: 10_000, Doc: "How much the heap may grow between two garbage collections, in percent. GOGC overrides it."},

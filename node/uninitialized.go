@@ -26,6 +26,9 @@ const (
 	// plus up to as much by chance. Nodes behind one address share its limit of calls.
 	joinRetry = 250 * time.Millisecond
 	joinPause = time.Second
+	// maxRefusedPause limits the pause after members have refused the secret. It doubles from joinPause,
+	// because each refusal is a record in the cluster's audit log.
+	maxRefusedPause = time.Minute
 	// remind is the interval at which a reason to wait is logged again.
 	remind = time.Hour
 )
@@ -87,6 +90,8 @@ func (n *Node) awaitCluster(ctx context.Context) error {
 // run asks for admission until the node belongs to a cluster.
 func (w *uninitialized) run(ctx context.Context) error {
 	reasons := zaplog.NewLimiter(remind)
+	refusedPause := joinPause
+
 	for pause := joinRetry; ; pause = min(2*pause, joinPause) {
 		admission, call, faults := w.round(ctx)
 		if admission != nil {
@@ -102,17 +107,53 @@ func (w *uninitialized) run(ctx context.Context) error {
 			if ctx.Err() == nil {
 				w.explain(faults, reasons)
 			}
-			select {
-			case <-ctx.Done():
+
+			wait := pause + rand.N(pause)
+			if slices.ContainsFunc(faults, refusesSecret) {
+				wait = min(refusedPause+rand.N(refusedPause), maxRefusedPause)
+				refusedPause = min(2*refusedPause, maxRefusedPause)
+			} else {
+				refusedPause = joinPause
+			}
+
+			call = w.pause(ctx, wait)
+			if call == nil && ctx.Err() != nil {
 				return fmt.Errorf("%w: %s", ErrWaiting, w.why.Load().Message)
-			case call = <-w.inits:
-			case <-time.After(pause + rand.N(pause)):
-				w.reloadSecret()
+			}
+			if call == nil {
 				continue
 			}
 		}
 		if w.initialize(ctx, call) {
 			return nil
+		}
+	}
+}
+
+// refusesSecret reports whether a member has refused the node's join secret.
+func refusesSecret(err error) bool {
+	return fault.Is(err, fault.Unauthorized) || fault.Is(err, fault.Forbidden)
+}
+
+// pause waits until the time is over, ctx ends or the join secret is replaced. A request to create the
+// cluster ends it too, and is returned.
+func (w *uninitialized) pause(ctx context.Context, wait time.Duration) *initCall {
+	over := time.After(wait)
+	reload := time.Tick(joinPause)
+
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case call := <-w.inits:
+			return call
+		case <-over:
+			w.reloadSecret()
+			return nil
+		case <-reload:
+			if w.reloadSecret() {
+				return nil
+			}
 		}
 	}
 }
@@ -171,16 +212,21 @@ func (w *uninitialized) hopeless(err error) bool {
 }
 
 // reloadSecret reads the join secret again: it may have been replaced while the node waits.
-func (w *uninitialized) reloadSecret() {
+func (w *uninitialized) reloadSecret() (replaced bool) {
 	old := w.secret.Load()
 	if source, err := secret.Parse(w.n.o.JoinSecretFile); old == nil || err != nil || source.Path == "" { // a command isn't run every second
-		return
+		return false
 	}
 	if s, err := readJoinSecret(w.n.o.JoinSecretFile, w.req.Member.StackID); err == nil && s.ID != old.ID {
 		w.n.log.Info("loaded new join secret from file", zap.String("secret_id", s.ID))
 		w.secret.Store(s)
+		return true
 	}
+	return false
 }
+
+// addAdvice is for a node whose secret is from "cluster create" or "cluster join".
+const addAdvice = "To enter an existing cluster, run 'agentos cluster add' on a member, and then 'agentos cluster join' here."
 
 // explain records why the node waits, and logs it when it changes.
 func (w *uninitialized) explain(faults []error, logged *zaplog.Limiter) {
@@ -190,9 +236,18 @@ func (w *uninitialized) explain(faults []error, logged *zaplog.Limiter) {
 			texts = append(texts, text)
 		}
 	}
-	if len(texts) == 0 {
+
+	s := w.secret.Load()
+	ownSecret := s != nil && trust.IsNodeSecret(s.ID)
+	switch {
+	case ownSecret && len(texts) == 0:
+		texts = []string{"none of the contacted nodes belongs to a cluster. For a new cluster, run 'agentos cluster create'.", addAdvice}
+	case ownSecret && slices.ContainsFunc(faults, refusesSecret):
+		texts = append(texts, addAdvice)
+	case len(texts) == 0:
 		texts = []string{"none of the contacted nodes belongs to a cluster; create the cluster with 'agentos cluster init'."}
 	}
+
 	why := waitsBecause(strings.Join(texts, " "))
 	w.why.Store(why)
 	if _, tell := logged.Allow(why.Message); tell {

@@ -98,6 +98,7 @@ type shape struct {
 var shapes = [...]shape{
 	{prefix: "aos_", least: 16},
 	{prefix: "aiv_", least: 16},
+	{prefix: "ajn_", least: 16},
 	{prefix: "ajs_", least: 16},
 	{prefix: "ajt_", least: 16, tail: tailJWT},
 	{prefix: "whsec_", least: 16, tail: tailBase64},

@@ -45,6 +45,7 @@ var valueForms = []valueForm{
 	{policy.IP, "", "2001:db8:#::##"},
 	{policy.Secret, "", "sk-proj-###a****************"},
 	{policy.Secret, "", "ajt_jtk_01M###********************.********-_********"},
+	{policy.Secret, "", "ajn_eyJ###a****************"},
 	{policy.Secret, "", "ajs_eyJ###a****************"},
 	{policy.Secret, "", "aiv_eyJ###a****************"},
 	{policy.Secret, "", "whsec_****+********/****************="},

@@ -62,6 +62,9 @@ func (m *Membership) SetState(ctx context.Context, by tenancy.Actor, stackID str
 		if err = m.unblock(ctx, member.ServerID); err == nil && state == registry.Removed {
 			err = m.prepareRemoval(ctx, by, member)
 		}
+		if err == nil && state == registry.Removed { // first, because a node that removes itself can't write afterwards
+			err = m.revokeNodeSecrets(ctx, by.ForPlatform(), stackID, "")
+		}
 		if err != nil {
 			return nil, false, 0, err
 		}

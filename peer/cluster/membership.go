@@ -90,6 +90,8 @@ type Membership struct {
 	lastSeen map[string]time.Time // stack id → time of the last answer
 	probed   map[string]Health    // stack id → what its last answer said
 
+	pending setups
+
 	sawFullDisk atomic.Pointer[time.Time] // when an answer last reported a full disk
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"net"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -98,6 +99,11 @@ func (m *Membership) admitBySecret(ctx context.Context, correlationID string, pu
 	if err != nil {
 		return nil, err
 	}
+
+	if err := m.revokeNodeSecrets(ctx, by, r.Member.StackID, s.ID); err != nil {
+		return nil, err // the node asks again
+	}
+
 	ca, err := trust.BundleFingerprint([]byte(a.CABundle))
 	if err != nil {
 		return nil, err
@@ -220,6 +226,33 @@ func (m *Membership) RevokeSecret(ctx context.Context, by tenancy.Actor, secretI
 	args := registry.SecretRevocation{ID: secretID, By: by.ForPlatform()}
 	_, index, err = m.o.Commands.RevokeSecret.Do(ctx, m.o.Store, id.New(id.Command), args)
 	return index, m.explainOutdated(err)
+}
+
+// revokeNodeSecrets revokes the secrets that belong to one node, except the one with the id keep.
+// Other secrets stay valid, because several nodes may share them. The caller has just made a current read.
+func (m *Membership) revokeNodeSecrets(ctx context.Context, by tenancy.By, stackID, keep string) error {
+	all, _, err := m.Secrets(ctx, storage.Read{})
+	if err != nil {
+		return err
+	}
+
+	for _, s := range all {
+		belongsToNode := trust.IsNodeSecret(s.ID) && slices.Contains(s.Nodes, stackID)
+		if !belongsToNode || s.RevokedAt != nil || s.ID == keep {
+			continue
+		}
+
+		if err := m.revokeSecret(ctx, by, s.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Membership) revokeSecret(ctx context.Context, by tenancy.By, secretID string) error {
+	args := registry.SecretRevocation{ID: secretID, By: by}
+	_, _, err := m.o.Commands.RevokeSecret.Do(ctx, m.o.Store, id.New(id.Command), args)
+	return err
 }
 
 // Init answers a repeated request to create the cluster, whose first answer may have been lost. body has at most MaxJoinBody bytes

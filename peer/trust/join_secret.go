@@ -31,7 +31,7 @@ const (
 
 // JoinSecret lets the nodes that it names join a cluster, as often as they need to, until it is revoked. It can be made before the
 // cluster exists, so it can't pin the cluster's CA as a JoinToken does. Instead, both sides prove on their connection that they
-// know the secret, which is never sent.
+// know the secret, without sending it.
 type JoinSecret struct {
 	ID string
 	// Nodes are the stack ids of the nodes that may join, in order.
@@ -54,6 +54,28 @@ func NewJoinSecret(nodes []string) (JoinSecret, error) {
 	s.Nodes = slices.Compact(s.Nodes)
 	_, _ = rand.Read(s.secret[:]) // crypto/rand never fails
 	return s, ValidJoinNodes(s.Nodes)
+}
+
+// nodeSecretPrefix begins the id of a join secret that belongs to one node.
+const nodeSecretPrefix = "jsc_node_"
+
+// NewNodeSecret generates a secret that belongs to one node, and is revoked when that node is removed.
+// tokenID names the set-up token that delivers it, or is "".
+func NewNodeSecret(stackID, tokenID string) (JoinSecret, error) {
+	s, err := NewJoinSecret([]string{stackID})
+	s.ID = id.New(nodeSecretPrefix)
+	if tokenID != "" {
+		s.ID += "_" + tokenID
+	}
+	return s, err
+}
+
+// IsNodeSecret reports whether the id is that of a secret from NewNodeSecret.
+func IsNodeSecret(secretID string) bool { return strings.HasPrefix(secretID, nodeSecretPrefix) }
+
+// DeliveredBy reports whether the set-up token with this id has delivered the secret.
+func (s JoinSecret) DeliveredBy(tokenID string) bool {
+	return IsNodeSecret(s.ID) && strings.HasSuffix(s.ID, "_"+tokenID)
 }
 
 // ValidJoinNodes checks the list of nodes of a join secret.
@@ -139,6 +161,12 @@ const (
 	Initiator JoinProof = "agentos join proof 1: initiator"
 	// Founder proves the node that has created it, and the fingerprint of the CA and the cluster id.
 	Founder JoinProof = "agentos join proof 1: founder"
+	// Receiver proves the machine that asks for a new node's files, and whether it has saved them.
+	Receiver JoinProof = "agentos join proof 1: receiver"
+	// Host proves that this machine listens at the new node's address.
+	Host JoinProof = "agentos join proof 1: host"
+	// Sender proves the member that sends the files, and the join secret that comes with them.
+	Sender JoinProof = "agentos join proof 1: sender"
 )
 
 // Prove returns a proof, in hex, that its creator knows the key. It is valid only on the TLS connection with this binding (see

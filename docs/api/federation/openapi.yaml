@@ -2804,6 +2804,49 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/cluster:setup:
+    post:
+      operationId: clusterSetup
+      summary: Fetch the files of a new node
+      description: >-
+        On the same listener as `/v1/cluster:join`, at the member that has issued the set-up token. The member first calls the token's host
+        back: 503 if it can't connect, and 403 if another machine answers. An unknown token is 401, and one that has ended is 403.
+      tags: [joining]
+      security: []
+      x-agentos-door: cluster
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterSetupRequest"}
+            examples:
+              one: {externalValue: examples/cluster-setup.request.json}
+      responses:
+        "200":
+          description: The files, or the acknowledgement of `received`.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterSetupAnswer"}
+              examples:
+                one: {externalValue: examples/cluster-setup.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
 components:
   securitySchemes:
     bearer: {$ref: "../common.yaml#/components/securitySchemes/bearer"}
@@ -4688,6 +4731,21 @@ components:
       properties:
         secret_id: {$ref: "../common.yaml#/components/schemas/Name"}
         proof: {type: string, description: "HMAC-SHA-256 in hex, valid on this TLS connection only; the appendix says over what."}
+    ClusterSetupRequest:
+      type: object
+      required: [token_id, proof]
+      properties:
+        token_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        proof: {type: string, description: "HMAC-SHA-256 in hex, valid on this TLS connection only; the appendix says over what."}
+        received: {type: boolean, default: false, description: "The caller has saved the files, which ends the token."}
+    ClusterSetupAnswer:
+      type: object
+      required: [proof, correlation_id]
+      properties:
+        join_secret: {type: string, description: "A join secret for the new node alone. Absent with `received`."}
+        files: {type: string, description: "The encrypted settings and files, in base64. Absent with `received`."}
+        proof: {type: string, pattern: "^[0-9a-f]{64}$"}
+        correlation_id: {type: string}
     ClusterInitRequest:
       type: object
       required: [secret]

@@ -5978,6 +5978,46 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/admin:setup:
+    post:
+      operationId: adminSetup
+      tags: [admin]
+      summary: Hand a member the files of a new node
+      description: >-
+        Served only by the socket `admin.sock` in a node's data directory, so no API key can call it. The node keeps the files in memory until
+        the new machine fetches them. Earlier tokens for the same host or node end. The audit log records `cluster.setup.create`.
+      security: []
+      x-agentos-door: socket
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AdminSetup"}
+            examples:
+              one: {externalValue: examples/admin-setup.request.json}
+      responses:
+        "201":
+          description: The set-up token is valid.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AdminSetupCreated"}
+              examples:
+                one: {externalValue: examples/admin-setup.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   # Documents.
   /openapi/{name}.yaml:
     get:
@@ -9438,6 +9478,23 @@ components:
       properties:
         overlap_seconds: {type: integer, format: int64, minimum: 0, maximum: 2592000, default: 0, description: How long the secret that it had lives on.}
 
+    AdminSetup:
+      type: object
+      required: [token_id, stack_id, host, ttl_seconds, key, files]
+      properties:
+        token_id: {type: string, maxLength: 32}
+        stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        host: {type: string, description: "HOST:PORT of the new node's cluster listener."}
+        ttl_seconds: {type: integer, minimum: 1, maximum: 86400}
+        key: {type: string, description: "The key of the token's proofs: 32 bytes in base64."}
+        files: {type: string, description: "The encrypted settings and files: at most 700 KiB, in base64."}
+        file_names: {type: array, maxItems: 32, items: {type: string, maxLength: 255}, description: "For the audit log; at most 255 bytes each."}
+    AdminSetupCreated:
+      type: object
+      required: [expires_at, correlation_id]
+      properties:
+        expires_at: {type: string, format: date-time}
+        correlation_id: {type: string}
     AdminRecover:
       type: object
       properties:

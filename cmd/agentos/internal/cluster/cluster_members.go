@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/peer/trust"
 )
 
 // changePatience is how long a command waits until its change to the members has taken effect.
@@ -137,7 +138,10 @@ func clusterRemoveCommand(a *cli.App) *cobra.Command {
 		Short: "Permanently remove a node from the cluster",
 		Long: `Permanently remove a node from the cluster, whether it responds or not, and wait until the removal is
 committed. No listener accepts its certificate any more, other members continue its runs, and its process ends if it is
-running. The machine can join again, with an empty data directory and a token.`,
+running.
+
+A join secret that names the node lets the machine join again, with an empty data directory. The removal revokes the
+node's own secret, which "cluster create" or "cluster join" has written. The command names any other such secret.`,
 		Example: "  agentos cluster remove stk_acme_node_03 --yes-really",
 		Args:    cli.ExactArgs(1, "one node"),
 		PreRunE: func(_ *cobra.Command, args []string) error {
@@ -147,9 +151,13 @@ running. The machine can join again, with an empty data directory and a token.`,
 			return nil
 		},
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			before, _ := secretsAdmitting(cmd.Context(), c, args[0]) // the called node may be the one that is removed
+
 			if err := c.RemoveMember(cmd.Context(), args[0]); err != nil {
 				return err
 			}
+			defer warnOfSecrets(cmd.Context(), a, c, args[0], before)
+
 			err := await(cmd.Context(), c, "the removal of "+args[0], func(now *client.Cluster) bool {
 				return now.Leader != nil && find(now, args[0]) == nil && *now.Leader != args[0]
 			})
@@ -164,4 +172,36 @@ running. The machine can join again, with an empty data directory and a token.`,
 	}
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
 	return cmd
+}
+
+// secretsAdmitting returns the valid join secrets that name a node.
+func secretsAdmitting(ctx context.Context, c *cli.Conn, stackID string) ([]client.JoinSecret, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+
+	page, err := c.BaseClient().JoinSecrets().Page(ctx, "", 0)
+	if err != nil {
+		return nil, err
+	}
+
+	return slices.DeleteFunc(page.Items, func(s client.JoinSecret) bool {
+		return s.RevokedAt != nil || !slices.Contains(s.Nodes, stackID)
+	}), nil
+}
+
+// warnOfSecrets names the join secrets that still admit a removed node. If the called node no longer
+// answers, it names those from before the removal, apart from the node's own.
+func warnOfSecrets(ctx context.Context, a *cli.App, c *cli.Conn, stackID string, before []client.JoinSecret) {
+	secrets, err := secretsAdmitting(ctx, c, stackID)
+	if err != nil {
+		secrets = slices.DeleteFunc(before, func(s client.JoinSecret) bool { return trust.IsNodeSecret(s.ID) })
+	}
+
+	for _, s := range secrets {
+		a.Say("warning: the join secret %s still admits %s; to revoke it: agentos cluster secret delete %[1]s",
+			cli.Escape(s.ID), cli.Escape(stackID))
+		if len(s.Nodes) > 1 {
+			a.Say("the other nodes that it names then need a new secret to rejoin after losing a disk")
+		}
+	}
 }

@@ -1,0 +1,4 @@
+package setup
+
+// DecodeBundle is what Open does after it has decrypted.
+var DecodeBundle = decodeBundle
