@@ -35,6 +35,9 @@ type Options struct {
 	// Fallbacks are the base URLs of other members of the cluster. When a node fails, the client moves
 	// to the next. It sends a request there again only if that was never sent, or is safe to repeat.
 	Fallbacks []string
+	// Admin, if set, sends the requests for paths under /v1/admin, with its own addresses and credential.
+	// In production, only a node's admin listener serves those. Close doesn't close it.
+	Admin *Client
 	// Key is the API key. Without one, only public endpoints can be called.
 	Key string
 	// Token, if set, is called before each request, and returns the credential to send in place of Key.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 )
 
@@ -18,6 +19,10 @@ type nodes struct {
 // send makes the request and returns the response with its body unread. The caller closes the body.
 // If the node fails, later requests go to the next. This one does only if it was never sent.
 func (c *Client) send(ctx context.Context, r Request, body []byte, accept string) (*http.Response, error) {
+	if c.o.Admin != nil && strings.HasPrefix(r.Path, "/v1/admin") {
+		return c.o.Admin.With(c.call).send(ctx, r, body, accept)
+	}
+
 	credential, err := c.credential(ctx)
 	if err != nil {
 		return nil, err

@@ -91,6 +91,9 @@ func (a *App) Root() *cobra.Command {
 		Short: "Run agents on nodes that federate",
 		Long: `agentos runs nodes of AgentOS and sends requests to them.
 
+"agentos up" starts a demo on this machine. "agentos cluster create" starts a production cluster, which each further
+machine enters with "agentos cluster join".
+
 It finds a node in the deployment that "agentos up" created (--state-dir, --org, --as), or uses the one that you name
 (--api-url and --key-file, or AGENTOS_API_URL and AGENTOS_KEY_FILE), or a context ("agentos contexts"). After "agentos login" no key is needed.`,
 		Example:       "  agentos up\n  agentos runs create --agent agt_sample_echo_v1 --text hello --watch\n  agentos down",

@@ -16,6 +16,7 @@ import (
 type Conn struct {
 	*client.Client
 	base   *client.Client
+	admin  *client.Client // nil unless the context's admin URL is unreachable
 	answer client.Answer
 	// tenantID is the tenant in which every call acts, if one was named.
 	tenantID string
@@ -70,7 +71,20 @@ func (c *Conn) open(o client.Options) error {
 }
 
 // Close closes the connections to the node.
-func (c *Conn) Close() { c.base.Close() }
+func (c *Conn) Close() {
+	c.base.Close()
+	if c.admin != nil {
+		c.admin.Close()
+	}
+}
+
+// UnreachableAdminURL returns the context's admin URL if c calls the API URLs in its place, and else "".
+func (c *Conn) UnreachableAdminURL() string {
+	if c.admin == nil {
+		return ""
+	}
+	return c.admin.BaseURL()
+}
 
 // With returns a client whose calls have further settings, such as a precondition. They act in c's
 // tenant, and set c's last response.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/apiurls"
 	"github.com/nexixai/agentos/internal/id"
 )
 
@@ -104,7 +105,7 @@ func (c *NamedContext) update(cmd *cobra.Command) error {
 }
 
 func checkNodeURL(list string) (string, error) {
-	urls := splitURLs(strings.Trim(list, " ,"))
+	urls := apiurls.Split(strings.Trim(list, " ,"))
 	for _, text := range urls {
 		u, err := url.Parse(text)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil ||

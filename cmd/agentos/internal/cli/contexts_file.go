@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -154,6 +155,32 @@ func (a *App) AddContext(c NamedContext) (current bool, err error) {
 		return nil
 	})
 	return err == nil && all.Current == c.Name && a.context.current, err
+}
+
+// RefreshContext lets change edit the saved context that has c's name and admin key file, if there is one.
+func (a *App) RefreshContext(c NamedContext, change func(*NamedContext)) error {
+	all, err := a.readContexts()
+	if err != nil || all.Contexts[c.Name].AdminKeyFile != c.AdminKeyFile {
+		return err
+	}
+
+	all = new(contexts)
+	return a.changeConfig(contextsFile, all, func() error {
+		if saved, found := all.Contexts[c.Name]; found {
+			change(&saved)
+			all.Contexts[c.Name] = saved
+		}
+		return nil
+	})
+}
+
+// KeyDir returns the directory for the keys of a context, beside the file of contexts.
+func (a *App) KeyDir(contextName string) (string, error) {
+	dir, err := a.configPath(contextName)
+	if err != nil {
+		return "", err
+	}
+	return filepath.Abs(dir)
 }
 
 // DialAdmin returns a client for the admin listener of c, whatever flags and environment name.

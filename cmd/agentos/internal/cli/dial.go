@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/apiurls"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cafile"
 	"github.com/nexixai/agentos/internal/secret"
 )
@@ -26,6 +27,9 @@ const (
 // RoleAny is RoleUser for commands that show the cluster rather than a tenant's work. If a context
 // has no other key, they use the platform administrator's.
 const RoleAny = "any"
+
+// defaultProbeTimeout is how long a command looks for a member that is ready.
+const defaultProbeTimeout = 3 * time.Second
 
 // Dial finds the node and a key of this role, unless flags or the environment name others. patience is
 // how long a stream waits for an unreachable node; 0 means without end.
@@ -45,10 +49,12 @@ func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
 	if role != RolePlatformAdmin { // who names a tenant in order to administer it, while all other roles act in it
 		c.tenantID = at.tenant
 	}
-	o, err := a.clientOptions(at)
+	o, err := a.optionsWithFallback(at)
 	if err != nil {
 		return nil, err
 	}
+
+	c.admin = o.Admin
 	o.Patience = patience
 	if err := c.open(*o); err != nil {
 		return nil, UsageError("%w", err)
@@ -67,7 +73,7 @@ func (a *App) anonymousOptions(at target) (*client.Options, error) {
 		Retries: 2, Timeout: 20 * time.Second,
 	}
 
-	urls := readyFirst(splitURLs(at.apiURL), o, cmp.Or(a.probeTimeout, defaultProbeTimeout))
+	urls := apiurls.ReadyFirst(apiurls.Split(at.apiURL), o, cmp.Or(a.probeTimeout, defaultProbeTimeout))
 	o.BaseURL, o.Fallbacks = urls[0], urls[1:]
 	return &o, nil
 }

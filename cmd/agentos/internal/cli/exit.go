@@ -19,6 +19,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/guesses"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 )
@@ -125,7 +126,7 @@ const (
 // request for a run, the explanation has to be for that run.
 func (a *App) fitting(cmd *cobra.Command, hint string) string {
 	switch hint {
-	case hintConsole:
+	case guesses.HintConsole:
 		return a.consoleHint(cmd)
 	case hintNone:
 		if cmd != nil && cmd.CommandPath() == "agentos logs" && a.NamesCluster() {

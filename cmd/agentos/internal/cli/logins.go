@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/apiurls"
 	"github.com/nexixai/agentos/cmd/agentos/internal/logins"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -25,7 +26,7 @@ func loginKeys(lists ...string) (keys []string) {
 		if list == "" {
 			continue
 		}
-		for _, u := range splitURLs(list) {
+		for _, u := range apiurls.Split(list) {
 			keys = append(keys, strings.TrimRight(u, "/"))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/apiurls"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cafile"
 )
 
@@ -23,7 +24,7 @@ func (at target) serverNames() []string {
 
 // hostsOf returns the hosts in a list of URLs.
 func hostsOf(list string) (hosts []string) {
-	for _, address := range splitURLs(list) {
+	for _, address := range apiurls.Split(list) {
 		if u, err := url.Parse(address); err == nil && u.Host != "" {
 			hosts = append(hosts, u.Hostname())
 		}

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/apiurls"
+	"github.com/nexixai/agentos/cmd/agentos/internal/guesses"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
@@ -19,7 +21,7 @@ func unknownCommand(group *cobra.Command, words []string) error {
 
 // commandHint suggests the command line that words probably stand for, or returns "".
 func commandHint(group *cobra.Command, words []string) string {
-	if hint, ok := topicGuesses[strings.ToLower(topicOf(words))]; ok && !group.HasParent() {
+	if hint, ok := guesses.Topics[strings.ToLower(topicOf(words))]; ok && !group.HasParent() {
 		return hint
 	}
 
@@ -70,7 +72,7 @@ func suggestCommand(group *cobra.Command, words []string) []string {
 // destroys nothing, or nil. If only its subcommand is destructive, it leaves that out.
 func suggestSimilar(group *cobra.Command, names, rest []string) []string {
 	for _, name := range names {
-		if slices.Contains(destructiveCommands, name) {
+		if slices.Contains(guesses.DestructiveCommands, name) {
 			continue
 		}
 
@@ -86,7 +88,7 @@ func suggestSimilar(group *cobra.Command, names, rest []string) []string {
 
 func isDestructive(root *cobra.Command, line []string) bool {
 	cmd, _, err := root.Find(line[1:])
-	return err == nil && slices.Contains(destructiveCommands, cmd.Name())
+	return err == nil && slices.Contains(guesses.DestructiveCommands, cmd.Name())
 }
 
 // hasWrongArguments reports whether a command line has arguments, and its command refuses them.
@@ -100,18 +102,18 @@ func hasWrongArguments(root *cobra.Command, line []string) bool {
 	return len(args) > 0 && !hasFlags && cmd.ValidateArgs(args) != nil
 }
 
-// consoleHint replaces hintConsole by the address of the console, if the deployment or the context has one.
+// consoleHint replaces guesses.HintConsole by the address of the console, if the deployment or the context has one.
 func (a *App) consoleHint(cmd *cobra.Command) string {
 	if a.globals(cmd) != nil {
-		return hintConsole
+		return guesses.HintConsole
 	}
 
 	// A missing key doesn't matter, because the console asks for one.
 	at, _ := a.target(RoleAny)
-	if urls := splitURLs(at.apiURL); at.apiURL != "" && len(urls) > 0 {
+	if urls := apiurls.Split(at.apiURL); at.apiURL != "" && len(urls) > 0 {
 		return "the console is at " + Escape(strings.TrimRight(urls[0], "/")) + "/console/"
 	}
-	return hintConsole
+	return guesses.HintConsole
 }
 
 // resolveGuess returns the command line that the tables of guesses give for words below group, or nil.
@@ -138,7 +140,7 @@ func resolveGuess(group *cobra.Command, words []string) []string {
 
 	synonyms := []string{word}
 	if group.HasParent() { // a verb's synonyms depend on its noun
-		synonyms = append(synonyms, verbGuesses[word]...)
+		synonyms = append(synonyms, guesses.Verbs[word]...)
 	}
 
 	for _, name := range synonyms {
@@ -146,7 +148,7 @@ func resolveGuess(group *cobra.Command, words []string) []string {
 			return suggestBelow(cmd, rest)
 		}
 
-		if meant, ok := commandGuesses[strings.Join(slices.Concat(path[1:], []string{name}), " ")]; ok {
+		if meant, ok := guesses.Commands[strings.Join(slices.Concat(path[1:], []string{name}), " ")]; ok {
 			return slices.Concat(path[:1], strings.Fields(meant), rest)
 		}
 	}
@@ -182,15 +184,15 @@ func subcommand(group *cobra.Command, name string) *cobra.Command {
 // findNoun returns the command of group that word names in the singular, the plural or by another
 // name, or nil. A destructive command is no noun: "restarts" must not lead to "restart".
 func findNoun(group *cobra.Command, word string) *cobra.Command {
-	for _, name := range []string{word, word + "s", nounGuesses[word], strings.TrimSuffix(word, "s")} {
-		if cmd := subcommand(group, name); cmd != nil && !slices.Contains(destructiveCommands, cmd.Name()) {
+	for _, name := range []string{word, word + "s", guesses.Nouns[word], strings.TrimSuffix(word, "s")} {
+		if cmd := subcommand(group, name); cmd != nil && !slices.Contains(guesses.DestructiveCommands, cmd.Name()) {
 			return cmd
 		}
 	}
 	return nil
 }
 
-func isVerb(word string) bool { return word == "list" || verbGuesses[word] != nil }
+func isVerb(word string) bool { return word == "list" || guesses.Verbs[word] != nil }
 
 // kubectlVerb returns the verb of words in the order VERB NOUN [NAME]. There, get without a name lists.
 func kubectlVerb(words []string) string {
@@ -217,7 +219,7 @@ func unknownFlag(err error) (name string, ok bool) {
 
 // flagHint suggests the flag of cmd that an unknown one probably stands for, or returns "".
 func (a *App) flagHint(cmd *cobra.Command, name string) string {
-	candidates := slices.Concat([]string{name}, flagGuesses[name])
+	candidates := slices.Concat([]string{name}, guesses.Flags[name])
 	format := a.flagValue(name)
 	isOutputFormat := format == "yaml" || format == "table"
 	if name == "format" && isOutputFormat {
@@ -230,7 +232,7 @@ func (a *App) flagHint(cmd *cobra.Command, name string) string {
 			known = append(known, f.Name)
 		}
 	})
-	harmless := slices.DeleteFunc(slices.Clone(known), func(flag string) bool { return slices.Contains(destructiveFlags, flag) })
+	harmless := slices.DeleteFunc(slices.Clone(known), func(flag string) bool { return slices.Contains(guesses.DestructiveFlags, flag) })
 	candidates = append(candidates, strictjson.Nearest(name, harmless))
 
 	for _, candidate := range candidates {

@@ -23,6 +23,9 @@ type target struct {
 	overridesKey bool
 	// clusterURLs are all known URLs of the cluster, in the form of loginKeys.
 	clusterURLs []string
+
+	// public is the target at the context's API URLs, if apiURL is its admin URL and they have a credential.
+	public *target
 }
 
 // target finds in the context, or else in the deployment, what neither flags nor the environment name.
@@ -51,7 +54,17 @@ func (a *App) target(role string) (target, error) {
 	}
 
 	if named != nil {
+		public := at
 		err = a.fillFromContext(&at, named, saved, role, anyKey)
+
+		callsAdminURL := a.apiURL == "" && at.apiURL == named.AdminURL
+		hasPublicURL := named.APIURL != "" && !overlap(loginKeys(named.APIURL), loginKeys(named.AdminURL))
+		if err == nil && callsAdminURL && hasPublicURL {
+			public.apiURL = named.APIURL
+			if a.fillFromContext(&public, named, saved, role, anyKey) == nil {
+				at.public = &public
+			}
+		}
 		return at, err
 	}
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"syscall"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
@@ -14,9 +15,19 @@ import (
 
 // Status is "agentos status" for the cluster of a context or URL. Without access to the admin
 // listener, as on another machine or with a tenant's key, it shows the readiness of the called node.
+// If a context's admin URL is unreachable, it also checks the members that this node lists.
 func Status(ctx context.Context, a *cli.App) error {
 	var view *client.Cluster
+	listed := false
+
 	err := a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
+		if c.UnreachableAdminURL() != "" {
+			if members, err := membersOf(ctx, c); err == nil {
+				listed = true
+				return showMembers(ctx, a, c, members)
+			}
+		}
+
 		got, err := c.Cluster(ctx)
 		if err != nil {
 			return err
@@ -24,6 +35,10 @@ func Status(ctx context.Context, a *cli.App) error {
 		view = got
 		return reportCluster(a, c, view, printCluster)
 	})
+	if listed {
+		return err
+	}
+
 	if view == nil {
 		c, noKey := a.Dial(cli.RoleUser, client.DefaultPatience)
 		if noKey != nil {
@@ -33,16 +48,85 @@ func Status(ctx context.Context, a *cli.App) error {
 		a.Say("failed to list members, so only one node is checked (%s): %s", c.BaseURL(), a.DescribeError(err))
 		return showReadiness(ctx, a, c, "")
 	}
+
+	// The loss of the leader also makes the others unready for a moment, so all are named.
+	failures := []error{err}
 	for _, m := range view.Members {
-		if err == nil && (m.Status != "alive" || m.State != "active" || m.Diverged) {
+		serves := m.Status == "alive" && m.State == "active" && !m.Diverged && m.Problem == ""
+		if !serves {
 			hint := ""
 			if m.State == "draining" {
 				hint = undrainHint(m.StackID)
 			}
-			err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("node %s is not ready", cli.Escape(m.StackID)), hint)
+			failures = append(failures, cli.Fail(cli.ExitUnreachable, fmt.Errorf("node %s is not ready", cli.Escape(m.StackID)), hint))
 		}
 	}
-	return err
+	return errors.Join(failures...)
+}
+
+// membersOf returns the members of the called node's cluster from its list of peers. It fails for
+// a tenant's key, whose status is that of the called node alone.
+func membersOf(ctx context.Context, c *cli.Conn) (members []client.KnownPeer, err error) {
+	who, err := c.WhoAmI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(who.Auth.Roles, cli.RolePlatformAdmin) {
+		return nil, errors.New("the key is not a platform administrator's")
+	}
+
+	for peer, err := range c.Peers().All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if peer.Source == "member" {
+			members = append(members, peer)
+		}
+	}
+	return members, nil
+}
+
+// showMembers prints the readiness of the called node, and fails if a member is known not to be ready.
+func showMembers(ctx context.Context, a *cli.App, c *cli.Conn, members []client.KnownPeer) error {
+	a.Say("the admin URL %s can't be reached, so this is the view of %s", c.UnreachableAdminURL(), c.BaseURL())
+	failures := []error{showReadiness(ctx, a, c, "")}
+
+	t := a.NewTable("node", "status")
+	for _, m := range members {
+		status := memberStatus(ctx, a, &m)
+		t.Row(m.StackID, status)
+		if status != "ready" {
+			failures = append(failures, fmt.Errorf("node %s is %s", cli.Escape(m.StackID), status))
+		}
+	}
+
+	if a.Output != "json" {
+		fmt.Fprintln(a.Out)
+		failures = append(failures, t.Flush())
+	}
+
+	if err := errors.Join(failures...); err != nil {
+		return cli.Fail(cli.ExitUnreachable, err, "for details, run this on a member's machine: sudo agentos cluster status")
+	}
+	return nil
+}
+
+// memberStatus says whether a member is ready. It also asks the member itself, because gossip takes
+// seconds to notice a crash, and doesn't say whether a member is misconfigured.
+func memberStatus(ctx context.Context, a *cli.App, m *client.KnownPeer) string {
+	if !m.Reachable {
+		return "unreachable"
+	}
+
+	own, err := a.ReadinessAt(ctx, m.Endpoints.StackA)
+	deniesReadiness := own != nil && !own.Ready()
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "unreachable"
+	case deniesReadiness || !m.Ready:
+		return "not ready"
+	}
+	return "ready"
 }
 
 // showReadiness prints whether a node is ready, and fails with the hint if it isn't.

@@ -1,4 +1,5 @@
-package cli
+// Package apiurls handles a list of URLs of one cluster's members, as in --api-url.
+package apiurls
 
 import (
 	"context"
@@ -13,24 +14,20 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 )
 
-const (
-	// defaultProbeTimeout is how long a command looks for a member that is ready.
-	defaultProbeTimeout = 3 * time.Second
-	// probeDelay is the head start that each member has over the next.
-	probeDelay = 250 * time.Millisecond
-)
+// probeDelay is the head start that each member has over the next.
+const probeDelay = 250 * time.Millisecond
 
 // urlSeparator matches a comma between URLs, but none in a path.
 var urlSeparator = regexp.MustCompile(`\s*,\s*((?i)https?://)`)
 
-// splitURLs returns the members' URLs in the value of --api-url.
-func splitURLs(list string) []string {
+// Split returns the members' URLs in the value of --api-url.
+func Split(list string) []string {
 	return strings.Split(urlSeparator.ReplaceAllString(list, "\n$1"), "\n")
 }
 
-// readyFirst moves the first member that is ready to the front, or else one that responds. A write
+// ReadyFirst moves the first member that is ready to the front, or else one that responds. A write
 // must not go to a member that hangs or has no quorum, because it couldn't be repeated at another.
-func readyFirst(urls []string, o client.Options, timeout time.Duration) []string {
+func ReadyFirst(urls []string, o client.Options, timeout time.Duration) []string {
 	if len(urls) == 1 {
 		return urls
 	}
@@ -48,11 +45,15 @@ func readyFirst(urls []string, o client.Options, timeout time.Duration) []string
 			}
 			defer c.Close()
 			a, err := c.Do(ctx, client.Request{Method: http.MethodGet, Path: "/readyz"})
-			if ready[i], responds[i] = err == nil, a != nil; ready[i] {
+			ready[i] = err == nil
+			responds[i] = a != nil
+			if ready[i] {
 				cancel()
 			}
 		})
-		if retry.Wait(ctx, failed, probeDelay); ctx.Err() != nil {
+
+		retry.Wait(ctx, failed, probeDelay)
+		if ctx.Err() != nil {
 			break
 		}
 	}

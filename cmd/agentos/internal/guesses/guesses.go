@@ -1,11 +1,10 @@
-package cli
-
-// The tables in this file hold the names that users of other tools try: Nomad, Consul, kubectl,
+// Package guesses holds the names that users of other tools try: Nomad, Consul, kubectl,
 // docker and Tailscale. They are suggested, never accepted, so they don't become part of the grammar.
+package guesses
 
-// commandGuesses maps what people type to the command that does it. Nouns are singular or plural as
+// Commands maps what people type to the command that does it. Nouns are singular or plural as
 // in the command tree.
-var commandGuesses = map[string]string{
+var Commands = map[string]string{
 	"start": "up", "dev": "up", "deploy": "up", "init": "up", "quickstart": "up",
 	"stop": "down", "shutdown": "down",
 	"destroy": "nuke", "reset": "nuke", "clean": "nuke",
@@ -22,10 +21,10 @@ var commandGuesses = map[string]string{
 	"kill": "runs cancel", "cancel": "runs cancel", "watch": "runs watch", "attach": "runs watch",
 	"chat": "models chat", "auth": "login", "signin": "login", "signout": "logout", "switch": "contexts use",
 
-	"cluster join": "node run --join", "cluster add": "node run --join", "cluster leave": "cluster remove",
+	"cluster leave": "cluster remove",
 	"cluster start": "up", "cluster up": "up", "cluster stop": "down", "cluster down": "down",
-	"cluster create": "cluster init", "cluster bootstrap": "cluster init",
-	"cluster list": "cluster members", "cluster nodes": "cluster members", "cluster peers": "cluster members",
+	"cluster bootstrap": "cluster create",
+	"cluster list":      "cluster members", "cluster nodes": "cluster members", "cluster peers": "cluster members",
 	"cluster health": "cluster status", "cluster leader": "cluster status",
 	"cluster backup": "backup", "cluster snapshot": "backup", "cluster restore": "restore",
 
@@ -51,36 +50,36 @@ var commandGuesses = map[string]string{
 
 // The hints for things that have no command of their own.
 const (
-	hintConsole = "every node serves the console at /console/ of its API address; in the demo, that is " +
+	HintConsole = "every node serves the console at /console/ of its API address; in the demo, that is " +
 		"http://localhost:8420/console/"
 	hintPeople = "people are principals with API keys; see agentos keys list --principal ID, " +
 		"and \"Remove a person\" in docs/how-to/tenants.md"
 )
 
-// topicGuesses maps the names of such things to their hints.
-var topicGuesses = map[string]string{
-	"ui": hintConsole, "gui": hintConsole, "web": hintConsole, "console": hintConsole, "dashboard": hintConsole,
-	"open": hintConsole,
+// Topics maps the names of such things to their hints.
+var Topics = map[string]string{
+	"ui": HintConsole, "gui": HintConsole, "web": HintConsole, "console": HintConsole, "dashboard": HintConsole,
+	"open": HintConsole,
 	"user": hintPeople, "users": hintPeople, "person": hintPeople, "people": hintPeople,
 	"principal": hintPeople, "principals": hintPeople, "account": hintPeople, "accounts": hintPeople,
 	"role": hintPeople, "roles": hintPeople,
 }
 
-// destructiveCommands and destructiveFlags delete, stop or replace something. A similar spelling never
+// DestructiveCommands and DestructiveFlags delete, stop or replace something. A similar spelling never
 // suggests them: it may come from another word, and people run what a hint says.
 var (
-	destructiveCommands = []string{
+	DestructiveCommands = []string{
 		"cancel", "decline", "delete", "deny", "disable", "disconnect", "down", "drain", "finalize", "forget", "logout",
 		"nuke", "pause", "prune", "recover", "redeploy", "release", "remove", "restart", "restore", "retire-ca", "revert",
 		"revoke", "rotate", "rotate-ca", "rotate-gossip-key", "suspend", "unload",
 	}
-	destructiveFlags = []string{
+	DestructiveFlags = []string{
 		"abandon", "delete", "erase", "force", "hard", "none", "prune", "remove", "revoke-others", "withdraw", "yes-really",
 	}
 )
 
-// nounGuesses maps other names of a group of commands to its own. Singular forms need no entry.
-var nounGuesses = map[string]string{
+// Nouns maps other names of a group of commands to its own. Singular forms need no entry.
+var Nouns = map[string]string{
 	"nodes": "node", "server": "node", "servers": "node", "member": "node", "members": "node",
 	"clusters": "cluster", "operator": "cluster", "swarm": "cluster", "raft": "cluster",
 	"job": "runs", "jobs": "runs", "task": "runs", "tasks": "runs", "pods": "runs", "alloc": "runs",
@@ -91,8 +90,8 @@ var nounGuesses = map[string]string{
 	"backups": "backup", "snapshot": "backup",
 }
 
-// verbGuesses maps a verb to those that may mean the same. The first that a group has is suggested.
-var verbGuesses = map[string][]string{
+// Verbs maps a verb to those that may mean the same. The first that a group has is suggested.
+var Verbs = map[string][]string{
 	"ls": {"list"}, "ps": {"list"}, "all": {"list"}, "get": {"status", "list"}, "show": {"status", "list"},
 	"describe": {"get", "status"}, "inspect": {"get", "status"}, "info": {"get", "status"},
 	"view": {"get"}, "read": {"get"}, "cat": {"get"}, "status": {"get"},
@@ -108,9 +107,9 @@ var verbGuesses = map[string][]string{
 	"restart": {"retry"}, "rerun": {"retry"}, "rollback": {"revert"}, "history": {"revisions"}, "reject": {"deny"},
 }
 
-// flagGuesses maps a flag to those that may mean the same, with or without a value. The first that a
+// Flags maps a flag to those that may mean the same, with or without a value. The first that a
 // command has is suggested.
-var flagGuesses = map[string][]string{
+var Flags = map[string][]string{
 	"json": {"output json"}, "yaml": {"output yaml"}, "format": {"output json"},
 	"address": {"api-url"}, "addr": {"api-url"}, "http-addr": {"api-url"}, "server": {"api-url"},
 	"host": {"api-url"}, "H": {"api-url"}, "url": {"api-url"}, "endpoint": {"api-url"},
