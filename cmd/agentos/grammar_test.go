@@ -19,7 +19,8 @@ func TestGrammar_verbs(t *testing.T) {
 	const all = "list get put delete"
 	lacks := map[string]string{
 		// These are not collections.
-		"admin": all, "backup": all, "cluster": all, "cluster postgres": all, "completion": all, "node": all,
+		"admin": all, "backup": all, "cluster postgres": all, "completion": all, "node": all,
+		"cluster": "list get delete",
 		// Nodes write these, and retention deletes them.
 		"calls": "put delete", "peers": "put delete", "receipts": "put delete", "runs": "delete",
 		"audit":         "get put delete",  // a log, which is read in ranges

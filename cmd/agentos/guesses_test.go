@@ -31,7 +31,6 @@ func TestGuesses(t *testing.T) {
 		"start":                      "agentos up",
 		"stop":                       "agentos down",
 		"reset":                      "agentos nuke",
-		"cluster join":               "agentos node run --join",
 		"join 127.0.0.1:1":           "agentos node run --join 127.0.0.1:1",
 		"server join 127.0.0.1:1":    "agentos node run --join 127.0.0.1:1",
 		"members":                    "agentos cluster members",

@@ -10,7 +10,8 @@ fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 if { [ "$1" = configure ] && [ -z "$2" ]; } || [ "$1" = 1 ]; then
   echo "agentos is installed, and not started. Next:"
-  echo "  edit /etc/agentos/node.yaml, then: systemctl enable --now agentos"
+  echo "  on the first machine:  sudo agentos cluster create --organization NAME THIS_HOST OTHER_HOST..."
+  echo "  on each other machine: sudo agentos cluster join"
 elif [ "$1" = configure ] || [ "$1" = 2 ]; then
   # A restart here would take down the cluster when all its machines are upgraded at once.
   echo "agentos is upgraded, and a running node goes on with the version before. Next, on one machine after the other:"

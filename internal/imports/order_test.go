@@ -27,10 +27,10 @@ var orders = []order{
 		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
 	}},
 	{"cmd/agentos", []string{
-		"internal/gitignore", "internal/cafile", "internal/logins",
+		"internal/gitignore", "internal/cafile", "internal/logins", "internal/apiurls", "internal/guesses", "internal/prompt",
 		"internal/fleet", "internal/production", "internal/cli", "internal/apply", "internal/replay", "internal/documents", "internal/runs",
 		"internal/agents", "internal/models", "internal/exportdir", "internal/tenantimport", "internal/tenants",
-		"internal/peers", "internal/cluster",
+		"internal/peers", "internal/machine", "internal/install", "internal/cluster",
 		"internal/alertmanager", "internal/deploy", ".",
 	}},
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/install"
 )
 
 // Commands returns the top-level commands of this group.
@@ -25,10 +26,15 @@ func Commands(a *cli.App) []*cobra.Command {
 func clusterCommand(a *cli.App) *cobra.Command {
 	return cli.Group(
 		&cobra.Command{
-			Use: "cluster", Short: "Inspect a cluster and manage its members",
-			Long:    `Inspect a cluster and manage its members. Any node of the cluster can be called.`,
-			Example: "  agentos cluster status\n  agentos cluster token create\n  agentos cluster remove stk_old --yes-really",
+			Use: "cluster", Short: "Create a production cluster, inspect it and manage its members",
+			Long: `Create a production cluster, inspect it and manage its members.
+
+One command on each machine starts a cluster: "create" on the first, and "join" on the others. Later, "add" on a member
+and "join" on the new machine add or replace a node. The other commands can call any node.`,
+			Example: "  sudo agentos cluster create --organization acme a.acme.internal b.acme.internal c.acme.internal\n" +
+				"  sudo agentos cluster join\n  agentos cluster status\n  agentos cluster remove stk_old --yes-really",
 		},
+		install.CreateCommand(a), install.AddCommand(a), install.JoinCommand(a),
 		clusterInitCommand(a), clusterStatusCommand(a),
 		&cobra.Command{
 			Use: "members", Short: "List the members", Example: "  agentos cluster members", Args: cli.NoArgs,
@@ -91,7 +97,8 @@ func clusterStatusCommand(a *cli.App) *cobra.Command {
 		Short: "Show the leader, the voters and how far each member has applied the log",
 		Long: `Show the leader, the voters, how far each member has applied the log, and whether an upgrade can still
 be rolled back, as the called node sees it. This works without a leader. The exit code is 7 while there is none. With
---data-dir, it reaches the node through its data directory, and needs neither a key nor a certificate.`,
+--data-dir, it reaches the node through its data directory, and needs neither a key nor a certificate. So does
+"sudo agentos cluster status" on a node's machine, if root has no context.`,
 		Example: "  agentos cluster status\n  agentos cluster status --data-dir data\n  agentos cluster status --org globex --output json",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -99,7 +106,12 @@ be rolled back, as the called node sees it. This works without a leader. The exi
 			if dir != "" {
 				return withSocket(a, cmd, dir, show)
 			}
-			return a.WithConn(cli.RolePlatformAdmin, show)
+
+			err := a.WithConn(cli.RolePlatformAdmin, show)
+			if errors.Is(err, fleet.ErrNoDeployment) && !a.NamesCluster() && install.HasNode(a) {
+				return install.WithNode(cmd.Context(), a, show)
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a running node to call, instead of the deployment's")

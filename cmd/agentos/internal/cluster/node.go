@@ -13,16 +13,17 @@ import (
 
 	"github.com/nexixai/agentos/agent/document/cellformat"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/install"
 	"github.com/nexixai/agentos/node"
 )
 
 func nodeCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "node",
-		Short:   "Run one node, or check its configuration",
+		Short:   "Run one node, check its configuration, or get access to it",
 		Example: "  agentos node run --init --data-dir data\n  agentos node config --print",
 	}
-	cmd.AddCommand(nodeRunCommand(a), nodeConfigCommand(a))
+	cmd.AddCommand(nodeRunCommand(a), nodeConfigCommand(a), install.ContextCommand(a), install.CertificateCommand(a))
 	return cmd
 }
 

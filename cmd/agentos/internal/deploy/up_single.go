@@ -6,21 +6,21 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/install"
 	"github.com/nexixai/agentos/cmd/agentos/internal/production"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
 // These are the names in a cluster that --host describes.
 const (
 	singleStackID = "stk_1"
-	firstTenantID = "tnt_main"
+	firstTenantID = install.FirstTenantID
 )
 
 // startPatience is how long up waits for a node on this machine, which may just have been started.
@@ -86,9 +86,7 @@ func contextOf(dir string, answers production.Answers, tenantID string) (cli.Nam
 	return c, err
 }
 
-// createFirstTenant creates a tenant, its administrator's key in the context's key file, and the
-// owner's key unless ownerFile exists. It does nothing if the context's key file exists, so that an
-// owner's key that was moved to a safe place isn't issued again.
+// createFirstTenant is install.CreateFirstTenant at the context's admin URL.
 func createFirstTenant(ctx context.Context, a *cli.App, at cli.NamedContext, tenantID, ownerFile string) error {
 	if exists(at.KeyFile) {
 		return nil
@@ -100,39 +98,10 @@ func createFirstTenant(ctx context.Context, a *cli.App, at cli.NamedContext, ten
 	}
 	defer c.Close()
 
-	tenant := client.TenantCreate{ID: tenantID}
-	tenant.Name = client.Some(at.Name)
-	tenant.PlanTier = client.Some("standard")
-	if _, err := c.CreateTenant(ctx, tenant); err != nil && !fault.Is(err, fault.Conflict) {
+	err = install.CreateFirstTenant(ctx, c, at, tenantID, ownerFile)
+	if _, unreachable := errors.AsType[*url.Error](err); unreachable {
 		return cli.WithHint(err, "the cluster exists; to create its first tenant, run this command again on the first node's machine")
 	}
-
-	if ownerFile != "" && !exists(ownerFile) {
-		if err := issueKey(ctx, c, tenantID, "usr_owner", cli.RolePlatformAdmin, ownerFile); err != nil {
-			return err
-		}
-	}
-	return issueKey(ctx, c, tenantID, "usr_admin", cli.RoleTenantAdmin, at.KeyFile)
-}
-
-// issueKey writes a new key of a user to a new file.
-func issueKey(ctx context.Context, c *client.Client, tenantID, principalID, role, name string) error {
-	file, err := cli.OpenNewOut(name)
-	if err != nil {
-		return err
-	}
-	defer file.Discard()
-
-	request := client.KeyCreate{PrincipalID: principalID, PrincipalType: "user", Roles: []string{role}}
-	key, err := c.IssueKey(ctx, tenantID, request)
-	if err != nil {
-		return err
-	}
-	if key.Secret == "" { // a replayed response doesn't contain it
-		return errors.New("failed to receive the tenant's new API key; run this command again")
-	}
-
-	_, err = file.PutSecret(key.Secret)
 	return err
 }
 

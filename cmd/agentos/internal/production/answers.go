@@ -114,7 +114,7 @@ const (
 
 // address returns the HOST:PORT of one of a node's listeners.
 func (a Answers) address(id string, listener int) string {
-	host, first := a.Nodes[id], 8420
+	host, first := a.Nodes[id], defaultPort
 	if h, port, err := net.SplitHostPort(host); err == nil {
 		host = h
 		first, _ = strconv.Atoi(port) // validate has checked it
@@ -176,7 +176,7 @@ func (a Answers) validate() error {
 		}
 	}
 	for i, name := range a.Names {
-		if net.ParseIP(name) == nil && (strings.Contains(name, ":") || trust.ValidAddresses([]string{strings.TrimPrefix(name, "*.") + ":1"}) != nil) {
+		if !ValidName(name) {
 			faults = append(faults, a.refuse(fmt.Sprintf("names[%d]", i), "%q must be a host name or an IP address; %s",
 				name, hostCharacters))
 		}

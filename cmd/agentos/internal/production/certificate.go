@@ -3,7 +3,6 @@ package production
 import (
 	"crypto"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -73,7 +72,7 @@ func (a Answers) newCA(now time.Time) (string, error) {
 // certificate returns a certificate of the API for all nodes, followed by that of the CA in dir. A
 // client that trusts this text therefore also trusts later certificates with more names.
 func (a Answers) certificate(dir string, now time.Time) (string, error) {
-	key, err := readPrivateKey(filepath.Join(dir, apiKey))
+	key, err := readPrivateKey(filepath.Join(dir, APIKey))
 	if err != nil {
 		return "", err
 	}
@@ -81,31 +80,7 @@ func (a Answers) certificate(dir string, now time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if now.After(ca.Leaf.NotAfter) {
-		return "", fmt.Errorf("the CA in %s has expired; follow %s", filepath.Join(dir, APICA), ReplaceCAGuide)
-	}
-
-	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: ownName, Organization: []string{a.Organization}},
-		NotBefore: now.Add(-time.Hour), NotAfter: ca.Leaf.NotAfter,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		BasicConstraintsValid: true,
-	}
-	names := append(a.apiNames(), "127.0.0.1", "localhost")
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		if ip := net.ParseIP(name); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, name)
-		}
-	}
-
-	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key.Public(), ca.PrivateKey)
-	if err != nil {
-		return "", fmt.Errorf("failed to create the API's certificate: %w", err)
-	}
-	return encodeCertificate(der) + encodeCertificate(ca.Leaf.Raw), nil
+	return ca.sign(key.Public(), a.Organization, a.apiNames(), now)
 }
 
 // CertificateWarning names the hosts that the API's certificate in dir lacks, and says how to add
@@ -139,23 +114,18 @@ func reissueAdvice(dir string, leaf *x509.Certificate) string {
 
 	caFile := filepath.Join(dir, APICA)
 	ca, err := readCA(caFile)
-	if err != nil || leaf.CheckSignatureFrom(ca.Leaf) != nil {
+	if err != nil || !ca.Signed(leaf) {
 		return "restore " + caFile + ", which signed it, and run this command again"
 	}
 	return "delete it to regenerate it; clients need no change"
 }
 
-func readCA(file string) (tls.Certificate, error) {
+func readCA(file string) (*CA, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
-		return tls.Certificate{}, err
+		return nil, err
 	}
-
-	ca, err := tls.X509KeyPair(text, text)
-	if err != nil {
-		return ca, fmt.Errorf("%s must contain a CA's certificate and its key: %w", file, err)
-	}
-	return ca, nil
+	return ParseCA(file, text)
 }
 
 func readPrivateKey(file string) (crypto.Signer, error) {

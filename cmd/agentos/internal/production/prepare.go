@@ -30,8 +30,10 @@ const (
 	// CAFingerprint is there once the cluster exists.
 	CAFingerprint = "ca.fingerprint"
 
-	gossipKey = "keys/gossip.key"
-	apiKey    = "keys/api.pem"
+	// GossipKey is read only when a cluster is created.
+	GossipKey = "keys/gossip.key"
+	// APIKey is the private key of APICertificate.
+	APIKey = "keys/api.pem"
 )
 
 // Prepare creates what is missing in dir, and returns the names of the files that it has made. It fails if the join secret there doesn't
@@ -48,7 +50,7 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(dir, CAFingerprint)); err == nil {
-		for _, name := range []string{SealKey, gossipKey, JoinSecret} {
+		for _, name := range []string{SealKey, GossipKey, JoinSecret} {
 			if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 				return nil, fmt.Errorf("required file %s is missing; copy it from one of the cluster's machines", filepath.Join(dir, name))
 			}
@@ -67,7 +69,7 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 		}
 	}
 	put(SealKey, newKey)
-	put(gossipKey, newKey)
+	put(GossipKey, newKey)
 	put(JoinSecret, func() (string, error) {
 		secret, err := trust.NewJoinSecret(a.ids())
 		return secret.Encode() + "\n", err
@@ -75,7 +77,7 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 	if err == nil {
 		err = a.admitted(dir)
 	}
-	put(apiKey, newPrivateKey)
+	put(APIKey, newPrivateKey)
 	if _, statErr := os.Stat(filepath.Join(dir, APICertificate)); statErr != nil { // an existing one has its issuer
 		put(APICA, func() (string, error) { return a.newCA(time.Now()) })
 		put(APICertificate, func() (string, error) { return a.certificate(dir, time.Now()) })
@@ -164,20 +166,16 @@ func (a Answers) settings(id string) string {
 		{"data_dir", data},
 		{"join_secret_file", in(JoinSecret)},
 		{"seal_key_file", in(SealKey)},
-		{"gossip_key_file", in(gossipKey)},
+		{"gossip_key_file", in(GossipKey)},
 		{"api_tls_cert_file", in(APICertificate)},
-		{"api_tls_key_file", in(apiKey)},
+		{"api_tls_key_file", in(APIKey)},
 	} {
 		fmt.Fprintf(&b, "%s: %q\n", s[0], s[1])
 	}
 	fmt.Fprintf(&b, "join: [%s]\n", `"`+strings.Join(a.Addresses(), `", "`)+`"`)
 	for listener, name := range []string{"api", "federation", "cluster", "gossip"} {
 		address := a.address(id, listener)
-		host, port, _ := net.SplitHostPort(address)
-		if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
-			host = "" // all addresses of the machine, because its name may stand for any
-		}
-		fmt.Fprintf(&b, "%s_listen: %q\n%[1]s_advertise: %[3]q\n", name, net.JoinHostPort(host, port), address)
+		fmt.Fprintf(&b, "%s_listen: %q\n%[1]s_advertise: %[3]q\n", name, listenAddress(address), address)
 	}
 	fmt.Fprintf(&b, "admin_listen: %q\n", a.adminListen(id))
 	_, port, _ := net.SplitHostPort(a.address(id, metricsPort))

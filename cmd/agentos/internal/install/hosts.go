@@ -1,0 +1,116 @@
+package install
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/production"
+)
+
+func someHosts(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return cli.UsageError("%s requires a host, such as a.acme.internal", cmd.CommandPath())
+	}
+	return nil
+}
+
+func parseHosts(args []string) ([]production.Host, error) {
+	var hosts []production.Host
+	for _, arg := range args {
+		host, err := production.ParseHost(arg)
+		if err != nil {
+			return nil, cli.UsageError("%w", err)
+		}
+
+		if slices.ContainsFunc(hosts, host.Overlaps) {
+			return nil, cli.UsageError("two nodes would share ports of %s; name each host once, or set their ports at least 6 apart", host.Name)
+		}
+		hosts = append(hosts, host)
+	}
+	return hosts, nil
+}
+
+// checkNamesDiffer fails if two hosts would have nodes of the same name.
+func checkNamesDiffer(hosts []production.Host) error {
+	seen := map[string]production.Host{}
+	for _, host := range hosts {
+		name := cmp.Or(host.StackID, host.DefaultStackID())
+		if other, taken := seen[name]; taken {
+			return cli.UsageError("the nodes at %s and %s would both be called %s; name them, as in stk_2=%[2]s", other, host, name)
+		}
+		seen[name] = host
+	}
+	return nil
+}
+
+func findMember(view *client.Cluster, match func(client.Member) bool) *client.Member {
+	i := slices.IndexFunc(view.Members, match)
+	if i < 0 {
+		return nil
+	}
+	return &view.Members[i]
+}
+
+func memberAt(view *client.Cluster, host production.Host) *client.Member {
+	return findMember(view, func(m client.Member) bool { return strings.EqualFold(m.ClusterAddr, host.ClusterAddress()) })
+}
+
+func memberNamed(view *client.Cluster, stackID string) *client.Member {
+	return findMember(view, func(m client.Member) bool { return m.StackID == stackID })
+}
+
+// place gives the host's node its name, and reports whether it replaces a member.
+func place(view *client.Cluster, host *production.Host) (replaces bool, err error) {
+	named := host.StackID != ""
+	present := memberAt(view, *host)
+
+	if present != nil && !named {
+		host.StackID = present.StackID
+	}
+	host.StackID = cmp.Or(host.StackID, host.DefaultStackID())
+	old := memberNamed(view, host.StackID)
+
+	switch {
+	case present != nil && present.Status == "alive":
+		return false, conflict("a running member is never replaced", "the member %s is running at %s", present.StackID, host)
+	case present != nil && present != old:
+		return false, conflict("leave out the name to replace that member, or first remove it with agentos cluster remove",
+			"%s belongs to the member %s", host, present.StackID)
+	case old != nil && old.Status == "alive":
+		return false, conflict("a running member is never replaced; choose another name, as in NAME="+host.String(),
+			"the member %s is running at %s", old.StackID, old.ClusterAddr)
+	case old != nil && present == nil && !named:
+		return false, conflict("to replace it, pass "+old.StackID+"="+host.String()+"; to add a node, choose another name",
+			"the name %s belongs to the member at %s", old.StackID, old.ClusterAddr)
+	}
+	return old != nil, nil
+}
+
+// clusterAddresses returns the addresses of the members and of further hosts.
+func clusterAddresses(members []client.Member, hosts []production.Host) []string {
+	var all []string
+	for _, m := range members {
+		all = append(all, m.ClusterAddr)
+	}
+	for _, host := range hosts {
+		all = append(all, host.ClusterAddress())
+	}
+	return all
+}
+
+// joinSetting returns the value of a setting with each of the addresses once, in their order.
+func joinSetting(addresses []string) string { return strings.Join(unique(addresses), ",") }
+
+func unique(all []string) (once []string) {
+	for _, item := range all {
+		if item != "" && !slices.Contains(once, item) {
+			once = append(once, item)
+		}
+	}
+	return once
+}
