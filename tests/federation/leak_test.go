@@ -17,7 +17,7 @@ import (
 	"github.com/nexixai/agentos/tests/ports"
 )
 
-// singleNodes are the two companies of single-node.md, each with a directory and a production node.
+// singleNodes are the two companies of cluster-files.md, each with a directory and a production node.
 type singleNodes struct {
 	t     *testing.T
 	bin   string

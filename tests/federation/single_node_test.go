@@ -14,21 +14,19 @@ import (
 	"github.com/nexixai/agentos/tests/ports"
 )
 
-// TestHowTo_SingleNode runs the page that takes two production companies from empty directories to a
-// priced run. Every command runs once, without a pause. The test supplies only what a reader has:
+// TestHowTo_SingleNode takes two production companies from empty directories to a priced run, with "up"
+// for the set-up. Every command runs once, without a pause. The test supplies only what a reader has:
 // host names, a model provider with its key, and a way to pass on the invitation and the fingerprint.
 func TestHowTo_SingleNode(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/how-to/single-node.md")
-	if err != nil {
-		t.Fatal(err)
+	steps := slices.Concat(
+		sectionSteps(t, "../reference/cluster-files.md", "A single node"),
+		sectionSteps(t, "single-node.md", "Sell a run"),
+	)
+	if len(steps) != 13 {
+		t.Fatalf("got %d commands, want 13", len(steps))
 	}
-	prompt := regexp.MustCompile(`(?m)^(\w+)\$ `)
-	steps := tutorialSteps(prompt.ReplaceAllString(string(page), "$$ $1 "))
-	setUp := slices.IndexFunc(steps, func(s tutorialStep) bool { return strings.Contains(s.command, "peerings create") })
-	if len(steps) != strings.Count(string(page), "$ ") || len(steps) > 15 || setUp < 0 || setUp > 2*4 {
-		t.Fatalf("found %d commands, %d of them before pairing", len(steps), setUp)
-	}
+
 	port, err := ports.Free(12)
 	if err != nil {
 		t.Fatal(err)

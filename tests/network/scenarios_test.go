@@ -3,6 +3,7 @@ package network_test
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -275,13 +276,20 @@ func (w *world) linkLosesPackets() {
 
 // One organisation replaces a member with its cluster file, and the other one without.
 func (w *world) membersAreReplaced() {
-	ways := []string{"With a cluster file", "Without a cluster file"}
+	byHand, err := os.ReadFile("testdata/by-hand.txt")
+	w.must(err)
+
+	const page = "../reference/cluster-files.md"
+	ways := []struct{ add, afterRemoval string }{
+		{w.section(page, "Add a node"), w.section(page, "Remove a node")},
+		{add: string(byHand)},
+	}
 	if w.rand.IntN(2) == 0 {
 		slices.Reverse(ways)
 	}
 
 	for i, o := range []*organization{w.buyer, w.seller} {
-		o.follow(w.section("members.md", ways[i]))
+		o.follow(ways[i].add)
 		o.setMembers("a", "b", "c", "d")
 		w.await(bound, o.machine("d").serves)
 		w.complete(w.buy(16, hostedAgent, "Hello"))
@@ -294,11 +302,7 @@ func (w *world) membersAreReplaced() {
 			w.await(bound, o.machine("a").serves)
 		}
 
-		removal := w.section("members.md", "Replace or remove a node")
-		if ways[i] == "Without a cluster file" {
-			removal, _, _ = strings.Cut(removal, "If you have a cluster file")
-		}
-		o.follow(removal)
+		o.follow(w.section("members.md", "Replace or remove a node") + ways[i].afterRemoval)
 		w.await(bound, o.healthy)
 
 		if old.node != nil {

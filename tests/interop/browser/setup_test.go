@@ -24,7 +24,7 @@ type production struct {
 	public, ownerKey, operatorKey, tenantKey string
 }
 
-// newProduction starts a node as docs/how-to/single-node.md does, and signs its owner in at the
+// newProduction starts a node as docs/reference/cluster-files.md does, and signs its owner in at the
 // address that up prints.
 func newProduction(t *testing.T, b *tab, name string) *production {
 	t.Helper()

@@ -54,17 +54,17 @@ func newWorld(t *testing.T, p programs) *world {
 	return w
 }
 
-// install follows install.md, with its changes for a rehearsal on one machine.
+// install follows cluster-files.md, with its changes for a rehearsal on one machine.
 func (w *world) install(t *testing.T) {
 	m := w.server
-	describe := guide(t, "install.md", "1. Describe the cluster")
+	describe := guide(t, "../reference/cluster-files.md", "1. Describe the cluster")
 	m.write("acme.yaml", strings.NewReplacer(
 		"/etc/agentos", filepath.Join(m.dir, "acme"),
 		"  tool_networks:", "  trusted_proxies: [127.0.0.1]\n  tool_networks:",
 	).Replace(describe.block("yaml")))
 	m.follow(describe.commands(""))
 
-	check := guide(t, "install.md", "4. Check it")
+	check := guide(t, "../reference/cluster-files.md", "4. Check it")
 	run := check.all("`(agentos node run .*)`")[0]
 	for _, letter := range []string{"a", "b", "c"} {
 		node := m.start(strings.NewReplacer("stk_a", "stk_"+letter, "data-a", "data-"+letter).Replace(run))
@@ -75,7 +75,7 @@ func (w *world) install(t *testing.T) {
 		})
 	}
 
-	m.eventually(guide(t, "install.md", "3. Create the cluster").commands("")[0])
+	m.eventually(guide(t, "../reference/cluster-files.md", "3. Create the cluster").commands("")[0])
 	for _, command := range check.commands("a") {
 		m.eventually(command)
 	}

@@ -26,7 +26,8 @@ type site struct {
 	machines map[string]*deploytest.Machine
 }
 
-// TestSystemd_Guides follows the guides on machines that run systemd. It installs the latest release,
+// TestSystemd_Guides follows the guides with a cluster file, on machines that run systemd.
+// It installs the latest release,
 // upgrades it, recovers from a lost quorum as root, loses every machine, and restores on new ones.
 //
 // Requirements: N7, O8.
@@ -36,11 +37,12 @@ func TestSystemd_Guides(t *testing.T) {
 		return
 	}
 
-	s.machines[""].Run("cat >acme.yaml <<EOF\n" + deploytest.Section(t, "install.md", "1. Describe the cluster", "yaml") + "EOF")
-	s.follow(deploytest.Section(t, "install.md", "1. Describe the cluster", "console"))
+	s.machines[""].Run("cat >acme.yaml <<EOF\n" + deploytest.Section(t, "../reference/cluster-files.md", "1. Describe the cluster", "yaml") + "EOF")
+	s.follow(deploytest.Section(t, "../reference/cluster-files.md", "1. Describe the cluster", "console"))
 	s.install(debOf(deploytest.ReleasedVersion))
-	s.follow(deploytest.Section(t, "install.md", "3. Create the cluster", "console"))
-	s.follow(deploytest.Section(t, "install.md", "4. Check it", "console"))
+	s.follow(deploytest.Section(t, "../reference/cluster-files.md", "3. Create the cluster", "console"))
+	check := deploytest.Section(t, "../reference/cluster-files.md", "4. Check it", "console")
+	s.follow(strings.Replace(check, "a$ agentos status\n", "", 1)) // which fails until all have joined
 	s.awaitMembers()
 
 	s.upgrade(debOf(deploytest.CurrentVersion))
@@ -82,7 +84,8 @@ func TestSystemd_OlderRelease(t *testing.T) {
 	s.upgradeMachine("a", debOf(deploytest.NextVersion))
 }
 
-// newSite boots the machines, and gives the workstation a release. It returns nil outside of its namespace.
+// newSite boots the machines, and gives the workstation a release. Without one, there is a
+// fourth member, d, in its place. It returns nil outside of its namespace.
 func newSite(t *testing.T, release string) *site {
 	form.RequireLong(t)
 	harness.NeedsRoot(t)
@@ -92,16 +95,26 @@ func newSite(t *testing.T, release string) *site {
 
 	if !harness.InsideNamespace() { // these need the network
 		deploytest.DebianTree(t)
-		deploytest.BuildPackages(t, suite.Binary(t), release, "deb")
+		if release != "" {
+			deploytest.BuildPackages(t, suite.Binary(t), release, "deb")
+		} else {
+			t.Setenv(deploytest.EnvPackages, t.TempDir())
+			deploytest.Build(t, suite.Binary(t), os.Getenv(deploytest.EnvPackages), deploytest.CurrentVersion, "deb")
+		}
 	}
 	if !harness.InNamespace(t, suite.Binary(t), 30*time.Minute) {
 		return nil
 	}
 
 	s := &site{t: t, network: harness.NewNetwork(t, len(memberNames)+1), machines: map[string]*deploytest.Machine{}}
+	s.bootMembers()
+	if release == "" {
+		s.boot("d")
+		return s
+	}
+
 	s.machines[""] = deploytest.Boot(t, s.network.Hosts[len(memberNames)], "workstation", s.hosts("workstation"))
 	s.installProgram(harness.ReleasedBinary(t, release))
-	s.bootMembers()
 	return s
 }
 
@@ -115,15 +128,20 @@ func (s *site) installProgram(binary string) {
 }
 
 func (s *site) bootMembers() {
-	for i, name := range memberNames {
-		s.machines[name] = deploytest.Boot(s.t, s.network.Hosts[i], name, s.hosts(name))
+	for _, name := range memberNames {
+		s.boot(name)
 	}
+}
+
+// boot starts a new machine with one of the names a to d.
+func (s *site) boot(name string) {
+	s.machines[name] = deploytest.Boot(s.t, s.network.Hosts[name[0]-'a'], name, s.hosts(name))
 }
 
 // hosts returns a machine's /etc/hosts, which has its own name on loopback, as Debian's installer writes it.
 func (s *site) hosts(own string) string {
 	text := fmt.Sprintf("127.0.0.1 localhost\n127.0.1.1 %s.acme.internal %[1]s\n", own)
-	for i, name := range memberNames {
+	for i, name := range []string{"a", "b", "c", "d"} {
 		if name != own {
 			text += fmt.Sprintf("%s %s.acme.internal\n", s.network.Hosts[i].Addr, name)
 		}
@@ -165,7 +183,7 @@ func likewise(block, name string) string {
 func (s *site) install(deb string) {
 	for _, name := range memberNames {
 		s.machines[name].Receive(deb, guidePackage)
-		s.follow(likewise(deploytest.Section(s.t, "install.md", "2. Start the nodes", "console"), name))
+		s.follow(likewise(deploytest.Section(s.t, "../reference/cluster-files.md", "2. Start the nodes", "console"), name))
 	}
 }
 
@@ -201,9 +219,9 @@ func (s *site) restore(deb string) {
 	s.bootMembers()
 	s.installProgram(suite.Binary(s.t))
 	s.machines[""].Run("mv acme/keys/seal.key acme/admin.key acme/ca.fingerprint .; rm -r acme")
-	s.follow(deploytest.Section(s.t, "backup.md", "Restore", "console"))
+	s.follow(deploytest.Section(s.t, "../reference/cluster-files.md", "Restore", "console"))
 
-	prepare, start, _ := strings.Cut(deploytest.Section(s.t, "install.md", "2. Start the nodes", "console"), "a$ sudo systemctl")
+	prepare, start, _ := strings.Cut(deploytest.Section(s.t, "../reference/cluster-files.md", "2. Start the nodes", "console"), "a$ sudo systemctl")
 	for _, name := range memberNames {
 		s.machines[name].Receive(deb, guidePackage)
 		s.follow(likewise(prepare, name))
