@@ -163,7 +163,7 @@ func (m *machine) live(install, upgrade, remove, purge []string) {
 	t := m.t
 	t.Helper()
 	const settings = "/etc/agentos/node.yaml"
-	m.run("install", "systemctl enable --now agentos", "daemon-reload\n", install...)
+	m.run("install", "agentos cluster create", "daemon-reload\n", install...)
 	m.run("check the settings", "", "", "chroot", m.root, "/usr/bin/agentos", "node", "config", "--check", "--config", settings)
 	for name, mode := range map[string]os.FileMode{filepath.Dir(settings): 0o750, settings: 0o640} {
 		info := deploytest.Must(os.Stat(filepath.Join(m.root, name)))
