@@ -91,7 +91,9 @@ func (n *Node) knownBundle(domain string) ([]byte, error) {
 func (n *Node) openPeers(context.Context) error {
 	f, w := &n.federation, &n.w
 	f.ledAt.Store(time.Now().UnixNano())
-	w.routes = placement.NewRoutes(placement.RoutesOptions{Store: w.store, Commands: w.commands.routes, Logger: n.log.Named("routes")})
+	w.routes = placement.NewRoutes(placement.RoutesOptions{
+		Store: w.store, Commands: w.commands.routes, Logger: n.log.Named("routes"), IsMember: placedNodes{n}.isMember,
+	})
 	n.down.close("routes", w.routes.Close)
 	f.tunnels = n.newTunnelServer()
 	n.down.close("tunnels of peers", f.tunnels.Close)

@@ -78,6 +78,20 @@ type placedNodes struct{ n *Node }
 
 var _ placement.Nodes = placedNodes{}
 
+// isMember is a placement.MemberTest.
+func (p placedNodes) isMember(target *placement.Target) bool {
+	if target.Organization != "" && target.Organization != p.n.o.Organization {
+		return false
+	}
+
+	for _, member := range p.Nodes() {
+		if member.StackID == target.StackID {
+			return true
+		}
+	}
+	return false
+}
+
 // Nodes implements placement.Nodes. It includes this node even before the node finds itself in the member list.
 func (p placedNodes) Nodes() []placement.Node {
 	self := placement.Node{StackID: p.n.dir.id.StackID, Region: p.n.o.Region, Drained: p.n.drained.Load()}

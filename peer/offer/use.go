@@ -234,7 +234,7 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 		}
 
 		added := placement.Target{Organization: e.Organization, SellerTenantID: e.sellerID}
-		added.MaxDataClassification = route.InheritedClass()
+		added.MaxDataClassification = c.o.Routes.InheritedClass(&route)
 		route.Targets = append(route.Targets, added)
 	}
 	t := &route.Targets[i]

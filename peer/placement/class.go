@@ -50,15 +50,23 @@ func ValidMaxClass(field, class string) error {
 // keepClasses gives each target without a limit that of the stored route for the same peer, so that a
 // client that doesn't know the field can't drop it. The highest class lifts a limit. If the put names no
 // limit at all, a new target inherits one, or it would receive all runs that the others may not.
-func keepClasses(r storage.Reader, route, old *Route) error {
+func keepClasses(r storage.Reader, route, old *Route, isMember MemberTest) error {
 	inherited := ""
 	if !route.LimitsClass() {
-		inherited = old.InheritedClass()
+		inherited = old.inheritedClass(isMember)
 	}
 
 	for i := range route.Targets {
-		if t := &route.Targets[i]; !t.Local && t.MaxDataClassification == "" {
-			t.MaxDataClassification = cmp.Or(old.classFor(t), inherited)
+		t := &route.Targets[i]
+		if t.Local || t.MaxDataClassification != "" {
+			continue
+		}
+
+		t.MaxDataClassification = old.classFor(t)
+
+		stays := slices.ContainsFunc(old.Targets, func(was Target) bool { return was.name() == t.name() })
+		if !stays {
+			t.MaxDataClassification = cmp.Or(t.MaxDataClassification, inherited)
 		}
 	}
 
@@ -90,12 +98,18 @@ func (r *Route) classFor(t *Target) (limit string) {
 	return limit
 }
 
-// InheritedClass returns the limit for a target that is added without one: the strictest of the route's
-// targets that aren't local, or "" if one of them has none.
-func (r *Route) InheritedClass() (strictest string) {
+// MemberTest reports whether a target names a member of this cluster. A nil MemberTest knows no members.
+type MemberTest func(*Target) bool
+
+// InheritedClass returns the limit for a target that is added to a route without one: the strictest of
+// the route's targets, or "" if one of them leaves the cluster without a limit.
+func (r *Routes) InheritedClass(route *Route) string { return route.inheritedClass(r.isMember) }
+
+func (r *Route) inheritedClass(isMember MemberTest) (strictest string) {
 	for i := range r.Targets {
 		switch t := &r.Targets[i]; {
 		case t.Local:
+		case t.MaxDataClassification == "" && isMember != nil && isMember(t):
 		case t.MaxDataClassification == "":
 			return ""
 		default:

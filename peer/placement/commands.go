@@ -25,7 +25,7 @@ func Define(reg *storage.Registry) *Commands {
 		Dates: func(r *Route) (created, updated *time.Time) { return &r.CreatedAt, &r.UpdatedAt },
 	}}
 	c.put = storage.Define(reg, "route.put", func(tx storage.Tx, p putRoute) (routePut, error) {
-		if err := c.keepOmitted(tx, &p.Route); err != nil {
+		if err := c.keepOmitted(tx, &p.Route, nil); err != nil {
 			return routePut{}, err
 		}
 		targets := make([]string, len(p.Route.Targets))
@@ -49,13 +49,14 @@ func Define(reg *storage.Registry) *Commands {
 }
 
 // keepOmitted completes a route that is put with those settings of the stored one that a put keeps.
-func (c *Commands) keepOmitted(r storage.Reader, route *Route) error {
+// isMember is nil in the command, whose result must be the same on every member and in every release.
+func (c *Commands) keepOmitted(r storage.Reader, route *Route, isMember MemberTest) error {
 	old, err := c.table.Get(r, route.TenantID, route.ID)
 	if err != nil { // there is none, or a put has to be able to replace it
 		old = &Route{}
 	}
 
-	if err := keepClasses(r, route, old); err != nil {
+	if err := keepClasses(r, route, old, isMember); err != nil {
 		return err
 	}
 	return keepFailover(r, route, old)

@@ -21,6 +21,7 @@ type RoutesOptions struct {
 	Store    storage.Store
 	Commands *Commands
 	Logger   *zap.Logger
+	IsMember MemberTest
 }
 
 // Routes manages the routes of all tenants in the store, with a copy in memory. It is safe for concurrent use.
@@ -28,6 +29,7 @@ type Routes struct {
 	tenancy.View[Route, Route]
 	store    storage.Store
 	commands *Commands
+	isMember MemberTest
 	records  tenancy.Records[Route]
 	memory   *cache.Cache[table]
 	named    atomic.Pointer[named]
@@ -37,6 +39,7 @@ type Routes struct {
 func NewRoutes(o RoutesOptions) *Routes {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Routes{store: o.Store, commands: o.Commands, records: tenancy.Records[Route]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
+	r.isMember = o.IsMember
 	r.View = tenancy.NewView(&r.records, tenancy.Whole[Route])
 	r.memory = r.follow()
 	r.named.Store(&named{})
@@ -170,7 +173,7 @@ func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) erro
 	}
 
 	// The command does this again, but an older leader would drop the settings, and a plan shows them.
-	err := r.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return r.commands.keepOmitted(s, route) })
+	err := r.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return r.commands.keepOmitted(s, route, r.isMember) })
 	if err != nil {
 		return err
 	}
