@@ -54,7 +54,7 @@ func (s LimitSource) advice(option string) string {
 		return "this is the seller's limit, and only the seller can raise it, in the agent's run_defaults." + option
 	case SetByRoute:
 		return "this is the default of the buyer's route, whose administrator can accept the agent's limit " +
-			"by setting adopt_timeout ('agentos routes put ROUTE --adopt-timeout')"
+			"by setting adopt_timeout ('agentos routes set ROUTE --adopt-timeout')"
 	case SetBySender:
 		return "the run had only the time that a replaced run had left, or that a broker allows in its run_defaults." + option
 	}

@@ -131,7 +131,8 @@ func (k *check) strayOffers(ctx context.Context) (failures []Step) {
 func (k *check) withdrawnRemedy(t routeTarget, theirs string) string {
 	giveUp := fmt.Sprintf("as an administrator of %s: agentos routes delete %s", t.route.TenantID, t.route.ID)
 	if len(t.route.Targets) > 1 {
-		giveUp = fmt.Sprintf("remove %s from the route with 'agentos routes put %s'", k.peering.Organization, t.route.ID)
+		giveUp = fmt.Sprintf("remove %s from the route: 'agentos routes set %s' with --to for each other target",
+			k.peering.Organization, t.route.ID)
 	}
 	terms, again := t.target.Terms, k.shareRemedy(t.route.Match.AgentID, theirs, t.route.TenantID)
 	for _, flag := range [...]struct {

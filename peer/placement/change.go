@@ -31,7 +31,7 @@ func lostRedaction(before, after *Route, members []Node) (warnings []string) {
 
 		if ruleset != "" && after.RedactionOf(target) == "" {
 			warnings = append(warnings, fmt.Sprintf("Route %s no longer applies the ruleset %s: runs go to %s unredacted. "+
-				"To keep the redaction, put the route again with that ruleset.", after.ID, ruleset, target.place()))
+				"To redact them again, run 'agentos routes set %[1]s --ruleset %[2]s'.", after.ID, ruleset, target.place()))
 		}
 	}
 	return warnings
@@ -44,7 +44,7 @@ func lostWithholding(before, after *Route, members []Node) []string {
 	}
 
 	return []string{fmt.Sprintf("Route %s no longer withholds the client's tools: its partners can call them. "+
-		"To prevent that, put the route again with no_client_tools (--no-client-tools).", after.ID)}
+		"To prevent that, set no_client_tools: 'agentos routes set %[1]s --no-client-tools'.", after.ID)}
 }
 
 // widerMatch warns if the route has dropped conditions.
@@ -63,8 +63,8 @@ func widerMatch(before, after *Route) []string {
 	if len(kept) > 0 {
 		matches = "all runs with " + kept.String()
 	}
-	return []string{fmt.Sprintf("Route %s now matches %s, and no longer requires %s. If you didn't mean that, put it again "+
-		"with its match. To change only a weight, use --weight.", after.ID, matches, dropped)}
+	return []string{fmt.Sprintf("Route %s now matches %s, and no longer requires %s. If you didn't mean that, restore "+
+		"its match. 'agentos routes set' changes only what you name.", after.ID, matches, dropped)}
 }
 
 // lostFailover names the settings for unreachable peers that are back at their defaults.
@@ -84,7 +84,7 @@ func lostFailover(before, after *Route) []string {
 	}
 
 	return []string{fmt.Sprintf("Route %s no longer has %s. If you didn't mean that, set them again. "+
-		"To change only a weight, use --weight.", after.ID, strings.Join(reset, ", "))}
+		"'agentos routes set' changes only what you name.", after.ID, strings.Join(reset, ", "))}
 }
 
 // InheritanceWarnings names the targets that have inherited a class limit, in a put that named none.

@@ -47,7 +47,7 @@ func TestRouting_Put(t *testing.T) {
 		{flags: "--on-failure avoid --slow-after 2s", says: []string{"avoid the target", "slow after 2s", "sticky session"}},
 		{
 			flags: "--to globex --to initech",
-			says:  []string{"now matches every run, and no longer requires agent=agt_x", "--weight", "avoid the target", "slow after 2s"},
+			says:  []string{"now matches every run, and no longer requires agent=agt_x", "routes set", "avoid the target", "slow after 2s"},
 		},
 		{flags: "--sticky principal --slow-after 0", says: []string{"sticky principal"}, omits: []string{"slow after"}},
 		{flags: "--on-failure replace --slow-after 1s", says: []string{"replace the run", "sticky principal"}},

@@ -64,7 +64,7 @@ func (a *App) QualifyCommands(text string) string {
 }
 
 // ids matches the identifiers that follow a command, and names that stand for some.
-var ids = regexp.MustCompile(`^( [a-z]+_\w+| [A-Z_]+\b)+`)
+var ids = regexp.MustCompile(`^( [a-z]+_\w+(?:[.-]+\w+)*| [A-Z_]+\b)+`)
 
 // atPeer matches the text before a command that another organisation has to run.
 var atPeer = regexp.MustCompile(`, at \S+: $`)

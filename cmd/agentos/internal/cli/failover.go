@@ -22,6 +22,6 @@ func IgnoredOnFailure(asked string, stored *client.Route) bool {
 // SuggestOnFailure says what --on-failure would add to a route that has just got its second target.
 func (a *App) SuggestOnFailure(route *client.Route) {
 	if route.OnFailure == "" {
-		a.Say("to send runs elsewhere while a target accepts and fails them: agentos routes put %s --on-failure avoid", Escape(route.ID))
+		a.Say("to send runs elsewhere while a target accepts and fails them: agentos routes set %s --on-failure avoid", Escape(route.ID))
 	}
 }

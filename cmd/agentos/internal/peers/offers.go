@@ -70,10 +70,10 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 				return err
 			}
 			if cmd.Flags().Changed("no-client-tools") && !u.NoClientTools {
-				return cli.UsageError("to send the client's tools again, run 'agentos routes put ROUTE --no-client-tools=false'")
+				return cli.UsageError("to send the client's tools again, run 'agentos routes set ROUTE --no-client-tools=false'")
 			}
 			if cmd.Flags().Changed("restore-values") && !u.RestoreValues {
-				return cli.UsageError("to stop restoring values, run 'agentos routes put ROUTE --restore-values=false'")
+				return cli.UsageError("to stop restoring values, run 'agentos routes set ROUTE --restore-values=false'")
 			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
 				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
@@ -135,7 +135,7 @@ func usedOfferRows(t *cli.Table, used *client.UsedOffer) {
 	}
 	t.Row("client tools", cli.FormatClientTools(used.Route.NoClientTools))
 	if !used.Route.AdoptTimeout && used.Entry.TimeoutMS > run.DefaultTimeoutMS {
-		t.Row("your timeout", "3m0s by default; accept the time limit with 'agentos routes put "+used.Route.ID+" --adopt-timeout'")
+		t.Row("your timeout", "3m0s by default; accept the time limit with 'agentos routes set "+used.Route.ID+" --adopt-timeout'")
 	}
 	if used.Tool != nil {
 		t.Row("tool", used.Tool.ID)

@@ -40,11 +40,15 @@ func routesCommand(a *cli.App) *cobra.Command {
 			Long: `Manage where a tenant's runs are placed. A route splits runs by weight between this cluster, single
 nodes and peers. Of the routes that match a run, the most specific one applies. Without one, a run stays in this
 cluster, unless its request or its tool names an organisation: then it goes there unredacted.`,
-			Example: "  agentos routes list\n  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex\n  agentos routes explain --agent agt_globex_summarizer_v1",
+			Example: `  agentos routes list
+  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
+  agentos routes set rte_summaries --ruleset pol_default
+  agentos routes explain --agent agt_globex_summarizer_v1`,
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
 		routesGetCommand(a),
 		routesPutCommand(a),
+		routesSetCommand(a),
 		routes.Delete(a, &cobra.Command{
 			Use: "delete ROUTE", Short: "Delete a route; runs that it has placed stay where they are", Example: "  agentos routes delete rte_globex",
 		}, (*client.Client).DeleteRoute),

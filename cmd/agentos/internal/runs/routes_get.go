@@ -3,7 +3,6 @@ package runs
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -65,8 +64,8 @@ func printTargets(a *cli.App, stats *client.RouteStats) error {
 			share = fmt.Sprintf("%.0f%%", 100*target.Share)
 		}
 		if target.Completed > 0 {
-			median = runDuration(target.P50MS)
-			p95 = runDuration(target.P95MS)
+			median = cli.RunDuration(target.P50MS)
+			p95 = cli.RunDuration(target.P95MS)
 		}
 		if target.CostUSD != nil {
 			cost = "$" + cli.FormatDollars(*target.CostUSD)
@@ -76,13 +75,4 @@ func printTargets(a *cli.App, stats *client.RouteStats) error {
 		t.Row(target.Name, states, share, target.Runs, target.Completed, target.Failed, median, p95, cost)
 	}
 	return t.Flush()
-}
-
-// runDuration formats a duration, to a tenth of a second if it is longer than one.
-func runDuration(ms int64) string {
-	d := time.Duration(ms) * time.Millisecond
-	if d > time.Second {
-		d = d.Round(100 * time.Millisecond)
-	}
-	return d.String()
 }

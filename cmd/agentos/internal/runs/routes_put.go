@@ -1,44 +1,33 @@
 package runs
 
 import (
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/routeedit"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// routeFlags are the flags of routes put.
-type routeFlags struct {
-	file, agent, tier, region, class string
-	redact, onLost, maxClass         string
-	onFailure, sticky                string
-	labels, capabilities, to         []string
-	weights                          []string
-	lostAfter, maxHold, slowAfter    time.Duration
-	requireReceipts, noClientTools   bool
-	restoreValues, adoptTimeout      bool
-}
-
 func routesPutCommand(a *cli.App) *cobra.Command {
 	var f routeFlags
 	cmd := &cobra.Command{
-		Use:   "put ROUTE (--to TARGET | --file FILE | --weight TARGET=WEIGHT | --on-failure ACTION)",
+		Use:   "put ROUTE (--to TARGET | --file FILE)",
 		Short: "Create or replace a route",
 		Long: `Create or replace a route, from flags or from a JSON or YAML file with its fields (match, targets,
 lost_after_ms, …). They stand at the top level or under "route", as "routes get --output json" prints them.
+To change an existing route, use "routes set", which keeps everything that you don't name.
 
 --to names a target and may be repeated: an organisation, "ORG/NODE", "node:NODE" or "local". Append "=WEIGHT" to set
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
-If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. Without
---to, --ruleset and the flags that match runs, an existing route keeps everything that you don't name.
+With --to, an existing route loses its match, its ruleset, --max-hold, --lost-after and --on-lost unless you repeat
+them. It keeps an offer that it has accepted from a target for the same agent, and that offer's redaction. If a put has
+widened the match or removed a protection, it prints the command that restores the former route.
+
+Without --to, --file and the flags that match runs, put works like "routes set", but --weight can add only local.
 
 ` + cli.RedactionHelp + `
 
@@ -52,8 +41,6 @@ a run whose peer is lost. A replaced run's work may be done twice.
 and a conversation stays with its executor.`,
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex --ruleset pol_default
   agentos routes put rte_canary --agent agt_triage --to local=95 --to globex=5 --on-failure avoid --ruleset pol_default
-  agentos routes put rte_canary --weight local=50 --weight globex=50
-  agentos routes put rte_globex_agt_summarizer --on-failure replace --lost-after 30s --on-lost replace
   agentos routes put rte_eu --file route.yaml`,
 		Args: cli.ExactArgs(1, "one route id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -62,80 +49,30 @@ and a conversation stays with its executor.`,
 				return err
 			}
 			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
-				put, hadTargets, err := putRoute(cmd, c, args[0], v, &f)
+				former, put, err := putRoute(cmd, c, args[0], &v, &f)
 				if err != nil {
 					return err
+				}
+				if former != nil && routeedit.Weakened(former, put) {
+					defer sayRestoring(a, former, put)
 				}
 				if err := f.checkStored(&v, put); err != nil {
 					return err
 				}
 
-				err = a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
-				if err == nil {
-					a.WarnOfApply(put.ID, put.ManagedBy)
+				if err := a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) }); err != nil {
+					return err
 				}
-				if err == nil && hadTargets < 2 && len(f.to) >= 2 {
-					a.SuggestOnFailure(put)
-				}
-				return err
+				f.advise(a, former, put)
+				return nil
 			})
 		},
 	}
-	flags := cmd.Flags()
-	cli.DefinitionFlags(cmd, &f.file, "JSON or YAML file")
-	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORG, ORG/NODE, node:NODE or local, with =WEIGHT; may be repeated")
-	a.CompleteTargets(cmd, "to")
-	flags.StringVar(&f.agent, "agent", "", "match runs of this agent")
-	flags.StringArrayVar(&f.labels, "label", nil, "match runs with this label, KEY=VALUE; may be repeated")
-	flags.StringVar(&f.tier, "tier", "", "match runs of this model tier")
-	flags.StringVar(&f.region, "region", "", "match runs that are bound to this region")
-	flags.StringVar(&f.class, "class", "", "match runs with data of this class")
-	flags.StringArrayVar(&f.capabilities, "capability", nil, "capability that every target must have; may be repeated")
-	flags.StringVar(&f.redact, "ruleset", "", "ruleset that redacts what is sent to another organisation, such as pol_default; none when left out")
-	cli.AliasFlag(flags, "ruleset", "redact")
-	flags.StringVar(&f.maxClass, "max-class", "", cli.MaxClassUsage)
-	flags.BoolVar(&f.requireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
-	flags.BoolVar(&f.noClientTools, "no-client-tools", false, cli.NoClientToolsUsage)
-	flags.BoolVar(&f.restoreValues, "restore-values", false, cli.RestoreValuesUsage)
-	flags.BoolVar(&f.adoptTimeout, "adopt-timeout", false,
-		"give runs without a timeout the time limit of the partner's agent; an existing route keeps its setting when left out")
-	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
-	flags.DurationVar(&f.maxHold, "max-hold", 0,
-		"how long a run that no peer has accepted waits while no target is reachable, 1s to 24h; 0 waits for its deadline")
-	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
-	flags.StringArrayVar(&f.weights, "weight", nil, "new weight of one of the route's targets, TARGET=WEIGHT; may be repeated")
-	flags.StringVar(&f.onFailure, "on-failure", "", cli.OnFailureUsage)
-	flags.DurationVar(&f.slowAfter, "slow-after", 0,
-		"with --on-failure: how long a run may take before it counts as a failure of its target; 0 turns that off")
-	flags.StringVar(&f.sticky, "sticky", "",
-		"which runs stay with one target: session, user or principal; an existing route keeps its setting when left out")
+	f.add(a, cmd)
 	return cmd
 }
 
-// checkStored returns an error if a node of an earlier release has dropped a setting of the route that was asked for.
-func (f *routeFlags) checkStored(asked, stored *client.Route) error {
-	unlimited := func(t client.RouteTarget) bool { return !t.Local && t.MaxDataClassification == "" }
-	splits := asked.Sticky != "" && asked.Sticky != "principal"
-	slow := asked.SlowAfterMS != nil && *asked.SlowAfterMS > 0
-
-	switch {
-	case f.maxClass != "" && slices.ContainsFunc(stored.Targets, unlimited):
-		return cli.ErrNoMaxClass
-	case asked.RequireReceipts && !stored.RequireReceipts:
-		return cli.ErrNoRequiredReceipts
-	case asked.NoClientTools && !stored.NoClientTools:
-		return cli.ErrClientToolsSent
-	case asked.RestoreValues && !stored.RestoreValues:
-		return cli.ErrValuesNotRestored
-	case asked.AdoptTimeout && !stored.AdoptTimeout:
-		return errors.New("the route was saved, but --adopt-timeout was ignored; upgrade the node, and retry")
-	case cli.IgnoredOnFailure(asked.OnFailure, stored), splits && stored.Sticky == "", slow && stored.SlowAfterMS == nil:
-		return cli.ErrNoFailover
-	}
-	return nil
-}
-
-// routeOf returns the route that the flags or the file describe.
+// routeOf returns the route that the flags or the file describe. It is empty if the flags only edit one.
 func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 	var v client.Route
 	if f.file != "" {
@@ -153,27 +90,24 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 		v.ID, v.TenantID, v.ManagedBy = "", "", "" // given by the argument, the key and apply
 		return v, err
 	}
-	if err := cli.RequireAgentIDs("--agent", f.agent); err != nil {
-		return v, cli.WithHint(err, "name the agent by its id, and its organisation with --to")
-	}
-	matching := []string{"agent", "label", "tier", "region", "class", "capability", "ruleset"}
+	matching := []string{"agent", "label", "tier", "region", "class", "capability"}
 	changed := cmd.Flags().Changed
 	partial := []string{
 		"lost-after", "on-lost", "max-class", "require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout",
-		"weight", "on-failure", "slow-after", "sticky",
+		"weight", "on-failure", "slow-after", "sticky", "ruleset",
 	}
-	if len(f.to) > 0 && len(f.weights) > 0 {
-		return v, cli.UsageError("%s: --weight can't be used with --to; append =WEIGHT to each --to", cmd.CommandPath())
+	edits := slices.ContainsFunc(partial, changed) && !slices.ContainsFunc(matching, changed)
+	if len(f.to) == 0 && !edits {
+		return v, cli.WithHint(cli.UsageError("%s requires --to or --file", cmd.CommandPath()),
+			"to change a part of an existing route: "+asSetCommand(cmd))
 	}
-	if len(f.to) == 0 && (!slices.ContainsFunc(partial, changed) || slices.ContainsFunc(matching, changed)) {
-		return v, cli.UsageError("%s requires --to or --file", cmd.CommandPath())
+	if err := f.check(cmd); err != nil {
+		return v, err
 	}
-	if f.maxHold != 0 && f.maxHold < time.Second {
-		return v, cli.UsageError("invalid --max-hold %v: must be at least 1s, or 0 to wait for the deadline", f.maxHold)
+	if len(f.to) == 0 {
+		return v, nil
 	}
-	if f.slowAfter != 0 && f.slowAfter < 100*time.Millisecond {
-		return v, cli.UsageError("invalid --slow-after %v: must be at least 100ms, or 0 for no limit", f.slowAfter)
-	}
+
 	labels, err := labelFlags(f.labels)
 	if err != nil {
 		return v, err
@@ -192,15 +126,10 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	if changed("slow-after") {
 		v.SlowAfterMS = new(f.slowAfter.Milliseconds())
 	}
-	for _, text := range f.to {
-		t, err := targetFlag("--to", text)
-		if err != nil {
-			return v, err
-		}
-		v.Targets = append(v.Targets, t)
-	}
+
+	v.Targets, err = targetFlags("--to", f.to)
 	f.limit(v.Targets)
-	return v, nil
+	return v, err
 }
 
 // limit applies --max-class to the targets that may be in another cluster.
@@ -212,111 +141,71 @@ func (f *routeFlags) limit(targets []client.RouteTarget) {
 	}
 }
 
-// targetFlag parses a target: ORG, ORG/NODE, node:NODE or local, with =WEIGHT.
-func targetFlag(flag, text string) (t client.RouteTarget, err error) {
-	name, share, weighted := strings.Cut(text, "=")
-	if weighted {
-		weight := 0
-		if _, err := fmt.Sscanf(share, "%d", &weight); err != nil || fmt.Sprint(weight) != share {
-			return t, cli.UsageError("invalid %s %q: the weight %q must be an integer", flag, text, share)
-		}
-		t.Weight = &weight
-	}
-	stack, node := strings.CutPrefix(name, "node:")
-	owner, owned, qualified := strings.Cut(stack, "/")
+// putRoute stores v, or edits the stored route if the flags name no targets; v then is the result.
+// former is nil if the route is new.
+func putRoute(
+	cmd *cobra.Command, c *cli.Conn, routeID string, v *client.Route, f *routeFlags,
+) (former, put *client.Route, err error) {
+	former, err = c.GetRoute(cmd.Context(), routeID)
+	isNew := fault.Is(err, fault.NotFound) && len(f.to) > 0
+
 	switch {
-	case owner == "" || qualified && owned == "":
-		return t, cli.UsageError("invalid %s %q: must be ORG, ORG/NODE, node:NODE or local", flag, text)
-	case qualified:
-		t.Organization, t.StackID = owner, owned
-	case node:
-		t.StackID = stack
-	case name == "local":
-		t.Local = true
+	case f.file != "" || isNew: // a file also replaces a route that can't be read
+		put, err = c.PutRoute(cmd.Context(), routeID, *v)
+	case err != nil:
+	case len(f.to) > 0:
+		put, err = replaceRoute(cmd, c, *v, former)
 	default:
-		t.Organization = name
+		put, err = putPart(cmd, c, v, former, f)
 	}
-	return t, nil
+	return former, put, err
 }
 
-// putRoute stores the route that the flags describe, and returns how many targets the stored one had.
-func putRoute(
-	cmd *cobra.Command, c *cli.Conn, routeID string, v client.Route, f *routeFlags,
-) (put *client.Route, hadTargets int, err error) {
-	weighted, err := weightFlags(f.weights)
+// putPart edits a stored route as "routes set" does, and leaves what it has asked for in asked. It adds
+// no peer, because an old script must not bring back one that was removed.
+func putPart(cmd *cobra.Command, c *cli.Conn, asked, stored *client.Route, f *routeFlags) (*client.Route, error) {
+	change, err := f.change(cmd)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 
-	var stored *client.Route
-	if f.file == "" {
-		stored, err = c.GetRoute(cmd.Context(), routeID)
+	for _, weighted := range change.Weights {
+		if !weighted.Local && routeedit.Index(stored.Targets, weighted) < 0 {
+			return nil, cli.WithHint(errNoTarget(stored, weighted, ""), "to add a peer: "+asSetCommand(cmd))
+		}
 	}
 
-	isNew := fault.Is(err, fault.NotFound) && len(f.to) > 0
-	if f.file != "" || isNew {
-		put, err = c.PutRoute(cmd.Context(), routeID, v)
-		return put, 0, err
-	}
+	edited, err := applyChange(change, stored, nil)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 
-	if err := setWeights(stored, weighted); err != nil {
-		return nil, 0, err
-	}
-
-	put, err = replaceRoute(cmd, c, v, stored, f)
-	return put, len(stored.Targets), err
+	*asked = *edited
+	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), stored.ID, *edited)
 }
 
 // replaceRoute puts v in the place of a stored route. What "offers use" has written into that is kept,
-// and the put fails if somebody else changes the route in between.
-func replaceRoute(cmd *cobra.Command, c *cli.Conn, v client.Route, stored *client.Route, f *routeFlags) (*client.Route, error) {
-	routeID := stored.ID
+// and the put then fails if somebody else changes the route in between.
+func replaceRoute(cmd *cobra.Command, c *cli.Conn, v client.Route, stored *client.Route) (*client.Route, error) {
 	changed := cmd.Flags().Changed
-	if changed("require-receipts") {
-		stored.RequireReceipts = v.RequireReceipts
+	if !changed("require-receipts") {
+		v.RequireReceipts = stored.RequireReceipts
 	}
-	v.RequireReceipts = stored.RequireReceipts
-
-	if changed("no-client-tools") {
-		stored.NoClientTools = v.NoClientTools
+	if !changed("no-client-tools") {
+		v.NoClientTools = stored.NoClientTools
 	}
-	v.NoClientTools = stored.NoClientTools
-
-	if changed("restore-values") {
-		stored.RestoreValues = v.RestoreValues
+	if !changed("restore-values") {
+		v.RestoreValues = stored.RestoreValues
 	}
-	v.RestoreValues = stored.RestoreValues
-
-	if changed("adopt-timeout") {
-		stored.AdoptTimeout = v.AdoptTimeout
+	if !changed("adopt-timeout") {
+		v.AdoptTimeout = stored.AdoptTimeout
 	}
-	v.AdoptTimeout = stored.AdoptTimeout
 
-	switch {
-	case len(f.to) == 0:
-		if changed("lost-after") {
-			stored.LostAfterMS = v.LostAfterMS
-		}
-		if changed("max-hold") {
-			stored.MaxHoldMS = v.MaxHoldMS
-		}
-		if changed("on-lost") {
-			stored.OnLost = v.OnLost
-		}
+	if !keepTerms(&v, stored) {
+		return c.PutRoute(cmd.Context(), stored.ID, v)
+	}
 
-		// The node keeps those of these that are omitted.
-		stored.OnFailure = v.OnFailure
-		stored.SlowAfterMS = v.SlowAfterMS
-		stored.Sticky = v.Sticky
-
-		v = *stored
-		f.limit(v.Targets)
-	case !keepTerms(&v, stored):
-		return c.PutRoute(cmd.Context(), routeID, v)
-	case !changed("ruleset"):
+	if !changed("ruleset") {
 		v.Redact = stored.Redact
 		for i := range v.Targets {
 			if own := stored.RedactionFor(v.Targets[i].Organization); own != v.Redact && v.Targets[i].Organization != "" {
@@ -324,7 +213,7 @@ func replaceRoute(cmd *cobra.Command, c *cli.Conn, v client.Route, stored *clien
 			}
 		}
 	}
-	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), routeID, v)
+	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), stored.ID, v)
 }
 
 // keepTerms gives the targets of v the offers that stored has accepted from their organisations for the

@@ -1,0 +1,137 @@
+package runs
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf16"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/routeedit"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+// setting is one line about a route.
+type setting struct{ name, value string }
+
+// changeRows shows the settings in which two editions of a route differ, and all those of a new target.
+func changeRows(t *cli.Table, before, after *client.Route) {
+	t.Row("route", after.ID)
+
+	former := routeSettings(before)
+	changed := false
+
+	for _, now := range routeSettings(after) {
+		i := slices.IndexFunc(former, func(s setting) bool { return s.name == now.name })
+
+		switch {
+		case i < 0:
+			t.Row(now.name, now.value)
+		case former[i].value != now.value:
+			t.Row(now.name, now.value+" (was "+former[i].value+")")
+		default:
+			continue
+		}
+		changed = true
+	}
+
+	if !changed {
+		t.Row("changed", "nothing")
+	}
+}
+
+func routeSettings(route *client.Route) []setting {
+	slowAfter := "no limit"
+	if ms := route.SlowAfterMS; ms != nil && *ms > 0 {
+		slowAfter = (time.Duration(*ms) * time.Millisecond).String()
+	}
+
+	list := []setting{
+		{"matches", cli.FormatMatch(route.Match)},
+		{"targets", weightedTargets(route.Targets)},
+		{"ruleset", cmp.Or(route.Redact, "none")},
+	}
+	for _, target := range route.Targets {
+		list = append(list, targetSettings(route, target)...)
+	}
+
+	return append(list,
+		setting{"require receipts", cli.YesNo(route.RequireReceipts, "")},
+		setting{"no client tools", cli.YesNo(route.NoClientTools, "")},
+		setting{"restore values", cli.YesNo(route.RestoreValues, "")},
+		setting{"adopt timeout", cli.YesNo(route.AdoptTimeout, "")},
+		setting{"max hold", waitLimit(route.MaxHoldMS)},
+		setting{"lost after", waitLimit(route.LostAfterMS)},
+		setting{"on lost", onLost(route.OnLost)},
+		setting{"on failure", onFailure(cmp.Or(route.OnFailure, "none"))},
+		setting{"slow after", slowAfter},
+		setting{"sticky", cmp.Or(route.Sticky, "principal")},
+	)
+}
+
+func targetSettings(route *client.Route, target client.RouteTarget) []setting {
+	if target.Local {
+		return nil
+	}
+
+	name := routeedit.Name(target)
+	if target.SellerTenantID != "" {
+		name = target.SellerTenantID
+	}
+
+	list := []setting{
+		{"ruleset for " + name, cmp.Or(routeedit.RulesetOf(route, target), "none")},
+		{"max class for " + name, cmp.Or(target.MaxDataClassification, "any")},
+	}
+	if target.Terms != nil {
+		list = append(list, setting{"accepted price of " + name, cli.FormatPrice(*target.Terms)})
+	}
+	return list
+}
+
+// weightedTargets lists targets as --to takes them.
+func weightedTargets(list []client.RouteTarget) string {
+	parts := make([]string, len(list))
+	for i, target := range list {
+		parts[i] = routeedit.Name(target) + "=" + strconv.Itoa(*cmp.Or(target.Weight, new(1)))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// sayRestoring prints the command that turns a route back into its former edition. The command has a
+// line of its own, which is never wrapped, so that it can be pasted.
+func sayRestoring(a *cli.App, former, current *client.Route) {
+	var definition strings.Builder
+	encoder := json.NewEncoder(&definition)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(routeedit.Restoring(former, current)); err != nil {
+		a.Say("warning: failed to encode the former route: %v", err)
+		return
+	}
+
+	a.Say("to restore the former route, run:")
+	fmt.Fprintf(a.Err, "printf %%s '%s' | %s %s --file -\n",
+		quotableJSON(strings.TrimSpace(definition.String())), a.QualifyCommands("agentos routes put"), cli.ShellQuote(former.ID))
+}
+
+// quotableJSON escapes the characters that would end a shell's single quotes, and those that a terminal
+// may not show as they are. The details of an offer are the seller's text.
+func quotableJSON(text string) string {
+	var out strings.Builder
+	for _, r := range text {
+		if r < unicode.MaxASCII && r != '\'' {
+			out.WriteRune(r)
+			continue
+		}
+
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(&out, `\u%04x`, unit)
+		}
+	}
+	return out.String()
+}

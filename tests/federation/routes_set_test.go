@@ -1,0 +1,280 @@
+package federation_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// editedRoute is a route of a tenant, and the definition with which each step begins.
+type editedRoute struct {
+	tenant     *harness.Tenant
+	id         string
+	definition client.Route
+}
+
+func (r *editedRoute) path() string { return "/v1/federation/routes/" + r.id }
+
+func (r *editedRoute) reset(t *testing.T) {
+	t.Helper()
+	r.tenant.Do(t, "DELETE", r.path(), nil)
+	r.tenant.Want(t, 201, "PUT", r.path(), map[string]client.Route{"route": r.definition})
+}
+
+// fields returns the stored route by the paths of its fields, such as targets.0.weight.
+func (r *editedRoute) fields(t *testing.T) map[string]string {
+	t.Helper()
+	fields := make(map[string]string)
+
+	var add func(path string, value any)
+	add = func(path string, value any) {
+		object, isObject := value.(map[string]any)
+		list, _ := value.([]any)
+		nested := path == "" || path == "match." || targetPath.FindString(path) == path
+
+		switch {
+		case isObject && nested:
+			for name, member := range object {
+				add(path+name+".", member)
+			}
+		case path == "targets.":
+			for i, target := range list {
+				add(fmt.Sprint(path, i, "."), target)
+			}
+		case path != "updated_at.":
+			fields[strings.TrimSuffix(path, ".")] = fmt.Sprint(value)
+		}
+	}
+
+	add("", r.tenant.Want(t, 200, "GET", r.path(), nil).At("route"))
+	return fields
+}
+
+var targetPath = regexp.MustCompile(`^targets\.\d+\.`)
+
+// changes runs a command on the route, and returns its output and the fields that it has changed.
+func (r *editedRoute) changes(t *testing.T, verb, flags string) (output, changed string) {
+	t.Helper()
+	before := r.fields(t)
+	output = runCLI(t, r.tenant, append([]string{"routes", verb, r.id}, strings.Fields(flags)...)...)
+	return output, differingFields(before, r.fields(t))
+}
+
+func differingFields(before, after map[string]string) string {
+	all := maps.Clone(before)
+	maps.Copy(all, after)
+
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return before[name] == after[name] })
+	return strings.Join(names, " ")
+}
+
+// fullRoutes returns a hand-written route and one from an offer, which have every field between them.
+func fullRoutes(t *testing.T) (m *market, written, bought *editedRoute) {
+	m = pairOf(t, suite.Binary(t), suite.Binary(t), 1).market(t)
+	m.offerPriced(t, "--per-run", "0.25", "--repeatable")
+
+	route := client.Route{
+		Match: client.RouteMatch{
+			AgentID: pricedAgent, Labels: map[string]string{"team": "red"}, ModelTier: "fast", Region: "eu",
+			DataClassification: "public", RequiredCapabilities: []string{"receipts"},
+		},
+		Targets: []client.RouteTarget{
+			{Organization: "globex", Weight: new(3), Redact: new("pol_reversible"), MaxDataClassification: "internal"},
+			{Organization: "initech", StackID: "stk_i", Weight: new(2), MaxDataClassification: "confidential"},
+			{Local: true, Weight: new(0)},
+		},
+		Redact: "pol_default", RequireReceipts: true, NoClientTools: true, AdoptTimeout: true, RestoreValues: true,
+		LostAfterMS: 30_000, MaxHoldMS: 10_000, OnLost: "replace", OnFailure: "avoid", SlowAfterMS: new(int64(2000)), Sticky: "user",
+	}
+	written = &editedRoute{m.buyer, "rte_written.eu-1", route}
+	bought = &editedRoute{m.buyer, "rte_globex_" + pricedAgent, route}
+
+	var used struct{ Route client.Route }
+	if err := json.Unmarshal(m.buyer.Want(t, 200, "GET", bought.path(), nil).Body, &used); err != nil {
+		t.Fatal(err)
+	}
+
+	bought.definition.Targets = slices.Clone(route.Targets)
+	seller := &bought.definition.Targets[0]
+	seller.Terms = used.Route.Targets[0].Terms
+	seller.Pinned = used.Route.Targets[0].Pinned
+	seller.Pinned.Description = "It's <b> $(x) `y` \\n 100% é 😀\nagentos routes list"
+	seller.Announced = &client.AnnouncedTerms{Terms: *seller.Terms, From: used.Route.CreatedAt.AddDate(1, 0, 0)}
+	seller.ToolID = "tool.bought"
+
+	bought.definition.Targets = append(bought.definition.Targets, client.RouteTarget{
+		Organization: "acme", SellerTenantID: "tnt_seller", Terms: seller.Terms, MaxDataClassification: "public",
+	})
+	return m, written, bought
+}
+
+// TestRoutes_Set checks that an edit changes only what it names, and that a put can be undone.
+//
+// Requirements: P4.
+func TestRoutes_Set(t *testing.T) {
+	t.Parallel()
+	m, written, bought := fullRoutes(t)
+
+	t.Run("every field is covered", func(t *testing.T) { checkEveryField(t, bought) })
+	t.Run("each flag, hand-written", func(t *testing.T) { checkEachFlag(t, written, false) })
+	t.Run("each flag, from offers", func(t *testing.T) { checkEachFlag(t, bought, true) })
+	t.Run("restoring", func(t *testing.T) { checkRestoring(t, bought) })
+	t.Run("targets", func(t *testing.T) { checkTargetEdits(t, m) })
+}
+
+// checkEveryField fails for a field of a route that the routes of this test lack.
+func checkEveryField(t *testing.T, r *editedRoute) {
+	r.reset(t)
+	set := map[string]bool{"updated_at": true, "managed_by": true} // a put sets neither
+	for path := range r.fields(t) {
+		set[targetPath.ReplaceAllString(path, "targets.")] = true
+	}
+
+	for prefix, value := range map[string]any{"": placement.Route{}, "match.": placement.Match{}, "targets.": placement.Target{}} {
+		for field := range reflect.TypeOf(value).Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			if name != "match" && name != "targets" && !set[prefix+name] {
+				t.Errorf("got no %s%s in the test's route, want every field", prefix, name)
+			}
+		}
+	}
+}
+
+func checkEachFlag(t *testing.T, r *editedRoute, fromOffers bool) {
+	const limits = "targets.0.max_data_classification targets.1.max_data_classification"
+	want := map[string]string{
+		"--agent agt_other":        "match.agent_id",
+		"--label env=prod":         "match.labels",
+		"--tier premium":           "match.model_tier",
+		"--region us":              "match.region",
+		"--class internal":         "match.data_classification",
+		"--capability offers":      "match.required_capabilities",
+		"--ruleset pol_reversible": "redact targets.0.redact",
+		"--require-receipts=false": "require_receipts",
+		"--no-client-tools=false":  "no_client_tools",
+		"--restore-values=false":   "restore_values",
+		"--adopt-timeout=false":    "adopt_timeout",
+		"--lost-after 1m":          "lost_after_ms",
+		"--max-hold 0":             "max_hold_ms",
+		"--on-lost fail":           "on_lost",
+		"--on-failure replace":     "on_failure",
+		"--slow-after 5s":          "slow_after_ms",
+		"--sticky session":         "sticky",
+		"--weight globex=9":        "targets.0.weight",
+		"--file route.yaml":        "",
+	}
+
+	const to = "--to globex --to initech/stk_i=7 --to local"
+	if fromOffers {
+		want["--agent agt_other"] = ""
+		want["--max-class restricted"] = limits + " targets.3.max_data_classification"
+		want[to+" --to acme"] = "targets.1.weight"
+	} else {
+		want["--max-class restricted"] = limits
+		want[to] = "targets.1.weight"
+	}
+
+	tried := strings.Join(slices.Collect(maps.Keys(want)), " ")
+	_, help, _ := strings.Cut(runCLI(t, r.tenant, "routes", "set", "--help"), "\nFlags:")
+	help, _, _ = strings.Cut(help, "\n\n")
+	mentions(t, help, "--sticky")
+	for _, flag := range regexp.MustCompile(`(?m)^ {2,6}(--[a-z-]+)`).FindAllStringSubmatch(help, -1) {
+		mentions(t, tried, flag[1])
+	}
+
+	for flags, fields := range want {
+		r.reset(t)
+		output, got := r.changes(t, "set", flags)
+		if got != fields {
+			t.Errorf("%s: got changes of %q, want %q:\n%s", flags, got, fields, output)
+		}
+
+		if fields == "" {
+			mentions(t, output, "error: ", strings.Fields(flags)[0])
+		} else {
+			mentions(t, output, "(was ")
+		}
+	}
+}
+
+// checkRestoring pastes the command that a harmful edit prints into a shell.
+func checkRestoring(t *testing.T, r *editedRoute) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "key"), []byte(r.tenant.Key), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(suite.Binary(t), filepath.Join(dir, "agentos")); err != nil {
+		t.Fatal(err)
+	}
+
+	shell := func(line string) harness.Outcome {
+		return harness.Command(t, bound, dir, []string{"HOME=" + dir}, "/bin/sh", "-c", "PATH=$PWD:$PATH; "+line)
+	}
+
+	for _, edit := range []string{
+		"put %s --to globex --to local=0", "put %s --agent " + pricedAgent + " --to hooli --max-class restricted",
+		"put %s --ruleset ''", "put %s --to local --on-failure none", "set %s --to local",
+	} {
+		r.reset(t)
+		before := r.fields(t)
+
+		edit = fmt.Sprintf(edit, r.id)
+		printed := shell("agentos routes " + edit + " --key-file key --api-url " + r.tenant.Base).Stderr
+		_, command, found := strings.Cut(printed, "to restore the former route, run:\n")
+		if !found {
+			t.Fatalf("%s: got %s, want a command that restores the route", edit, printed)
+		}
+
+		restored := shell(command)
+		if got := differingFields(before, r.fields(t)); got != "" {
+			t.Errorf("%s: got changes of %s after\n%s%s", edit, got, command, restored.Stderr)
+		}
+	}
+}
+
+// checkTargetEdits adds targets and a ruleset to a route with a member of the own cluster.
+func checkTargetEdits(t *testing.T, m *market) {
+	r := &editedRoute{m.buyer, "rte_r", client.Route{
+		Match: client.RouteMatch{AgentID: "agt_tri"}, MaxHoldMS: 10_000,
+		Targets: []client.RouteTarget{{StackID: "stk_acme_1"}, {Organization: "hooli", MaxDataClassification: "internal"}},
+	}}
+	const newPeer = "targets.2.max_data_classification targets.2.organization targets.2.weight"
+
+	for _, c := range []struct{ verb, flags, changed, says string }{
+		{"put", "--ruleset pol_default", "redact", "redacted by pol_default"},
+		{"put", "--weight local=0", "targets.2.local targets.2.weight", "local (0)"},
+		{"put", "--weight globex=0", "", "agentos routes set rte_r --weight globex=0"},
+		{"put", "--agent agt_tri --max-hold 10s --to node:stk_acme_1 --to hooli --to globex", newPeer, "up to the class internal"},
+		{"set", "--weight globex=0", newPeer, "max class for globex internal"},
+		{"set", "--weight globx=0", "", "must be local, a known peer or one of the targets"},
+		{"set", "--on-failure avoid", "on_failure sticky", "session (was principal)"},
+		{"set", "--max-hold 10s", "", "changed nothing"},
+	} {
+		r.reset(t)
+		output, got := r.changes(t, c.verb, c.flags)
+		if got != c.changed {
+			t.Errorf("%s %s: got changes of %q, want %q", c.verb, c.flags, got, c.changed)
+		}
+
+		mentions(t, squeezed(output), c.says)
+		lacks(t, output, "to restore")
+	}
+
+	r.changes(t, "set", "--to local")
+	output, got := r.changes(t, "set", "--to globex")
+	mentions(t, output, "nothing was changed", "--ruleset", "--max-class")
+	if got != "" {
+		t.Errorf("a first peer: got changes of %q, want none", got)
+	}
+}
