@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,11 +23,20 @@ func (o *objects) edited(q *request) (string, *misfit) {
 	}
 	shown := json.RawMessage(text)
 	result, err := o.fields(shown).Apply(shown, shown, q.r.PostForm)
+	if o.settle != nil {
+		var refused error
+		result, refused = o.settle(q, shown, result)
+		err = cmp.Or(err, refused)
+	}
+
 	if text = definition(result, nil); err != nil {
 		return text, misfitOf(fault.Of(err), text, o.kind.Noun)
 	}
 	return text, nil
 }
+
+// targetName matches the fields that name a route's target, which the labels of its other fields show.
+var targetName = regexp.MustCompile(`^targets\.\d+\.(organization|stack_id|local)$`)
 
 // addForm gives a view its fields, unless the definition is edited as JSON.
 func (o *objects) addForm(q *request, v *objectView) {
@@ -46,7 +56,7 @@ func (o *objects) addForm(q *request, v *objectView) {
 		}
 	}
 	if v.Fields = fields.View(shown, sent, wrong.Field, wrong.Message); !v.New || v.Draft {
-		v.Others = slices.DeleteFunc(fields.Others(shown), func(name string) bool { return name == "kind" })
+		v.Others = slices.DeleteFunc(fields.Others(shown), func(name string) bool { return name == "kind" || targetName.MatchString(name) })
 	}
 }
 

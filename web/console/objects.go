@@ -37,6 +37,8 @@ type objects struct {
 	begin func(q *request, blank string) string
 	// fields returns the form for a definition; nil means that it is edited only as JSON.
 	fields func(definition json.RawMessage) form.Fields
+	// settle completes the edits of a form that began with shown; nil means that they are complete.
+	settle func(q *request, shown, edited json.RawMessage) (json.RawMessage, error)
 	// empty returns a pointer to the client's type.
 	empty func() any
 	// line returns how the list shows one, and own whether it can be changed.

@@ -24,10 +24,11 @@ var routes = &objects{
   "match": {},
   "targets": [{"organization": "", "max_data_classification": "internal"}],
   "redact": "pol_default",
+  "no_client_tools": true,
   "on_lost": "fail"
 }`,
 	begin: withFailover,
-	line:  routeLine, fields: objectform.Route,
+	line:  routeLine, fields: objectform.Route, settle: settleRoute,
 	beside: func(q *request, v *objectView, raw json.RawMessage) error {
 		v.Route = newRouteCard(raw, v.nonRedacting)
 		v.Route.Exists = q.exists
@@ -47,6 +48,14 @@ func withFailover(q *request, blank string) string {
 	route := form.Set(json.RawMessage(blank), "on_failure", json.RawMessage(`"avoid"`))
 	route = form.Set(route, "sticky", json.RawMessage(`"session"`))
 	return definition(route, nil)
+}
+
+// settleRoute adds and removes the targets that a route's form asks for.
+func settleRoute(q *request, shown, edited json.RawMessage) (json.RawMessage, error) {
+	return objectform.SettleRoute(shown, edited, func() []client.KnownPeer {
+		known, _, _, _ := q.peers(q.r.Context()) // without them, a member counts as a peer, which is stricter
+		return known
+	})
 }
 
 // markFaultyRoutes adds the targets that aren't healthy to the list of routes.
@@ -158,6 +167,14 @@ func (r routeCard) SlowAfter() time.Duration {
 		return 0
 	}
 	return time.Duration(*r.SlowAfterMS) * time.Millisecond
+}
+
+// Role says whether a target has a share of the runs, or is only a fallback.
+func (routeCard) Role(t client.RouteTarget) string {
+	if t.Weight != nil && *t.Weight == 0 {
+		return "Fallback"
+	}
+	return "Target"
 }
 
 // Place names a target.

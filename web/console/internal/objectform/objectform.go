@@ -126,38 +126,27 @@ func dataClass(name string) form.Field {
 // Route returns the fields of a route. Accepted terms belong to one agent of one organisation, so
 // those can't be changed.
 func Route(definition json.RawMessage) form.Fields {
-	const maxTargets = 8
-	fields := form.Fields{{Name: "match.agent_id", Label: "Agent whose runs are routed", Placeholder: "every agent"}}
-	for i := range maxTargets {
-		at := fmt.Sprint("targets.", i, ".")
-		target := form.Get(definition, at[:len(at)-1])
-		if form.Get(target, "organization") == nil {
-			continue
-		}
-		accepted := form.Get(target, "terms") != nil
+	const maxTargets = 16
+	targets := routeTargets(definition)
+	targets = targets[:min(len(targets), maxTargets)]
+
+	agent := form.Field{Name: "match.agent_id", Label: "Agent whose runs are routed", Placeholder: "every agent"}
+	for _, target := range targets {
 		// A new route must not send all runs away because a field was left empty.
-		if form.GetText(target, "organization") == "" {
-			fields[0].Required, fields[0].Placeholder = true, ""
+		if unnamed(target) {
+			agent.Required = true
+			agent.Placeholder = ""
 		}
-		fields[0].ReadOnly = fields[0].ReadOnly || accepted
-		fields = append(fields,
-			form.Field{
-				Name: at + "organization", Label: "Target organisation", Required: true, ReadOnly: accepted, Half: true,
-			},
-			dataClass(at+"max_data_classification"))
-		if form.Get(target, "redact") != nil {
-			fields = append(fields, form.Field{
-				Name: at + "redact", Label: "Redaction ruleset for this target (overrides the route’s ruleset)",
-				Placeholder: "no redaction", ReadOnly: true,
-			})
-		}
+		agent.ReadOnly = agent.ReadOnly || target.Terms != nil
 	}
 
+	fields := append(form.Fields{agent}, targetFields(targets)...)
 	fields = append(fields, failoverFields(definition)...)
 	return append(fields, form.Fields{
 		{
 			Name: "redact", Label: "Redaction ruleset", Placeholder: "no redaction", Options: form.Options("pol_default"),
-			Hint: "This ruleset is applied to a run before the run is sent to another organisation. " + RedactionHint,
+			Hint: "This ruleset is applied to a run before the run is sent to another organisation. " +
+				"If you change it, it applies to every target. " + RedactionHint,
 		},
 		{
 			Name: "restore_values", Label: "Restore redacted values in a peer’s answers", Kind: form.Flag,
