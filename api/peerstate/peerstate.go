@@ -103,3 +103,22 @@ func OmittedAgents(node *client.KnownPeer) string {
 	}
 	return "list omitted for " + text + ": more than 500 agents"
 }
+
+// UnlistedAgents returns the agents that a node's grants and offers name, although its list of agents
+// lacks them. A grant discloses that list only with certain scopes.
+func UnlistedAgents(c *client.Capabilities) (agentIDs []string) {
+	for _, g := range c.Grants {
+		discloses := slices.Contains(g.Scopes, "runs:forward") || slices.Contains(g.Scopes, "agents:read")
+		if AllowsRuns(g) && !discloses {
+			agentIDs = append(agentIDs, g.Agents...)
+		}
+	}
+	for _, offer := range c.Offers {
+		agentIDs = append(agentIDs, offer.AgentID)
+	}
+
+	for _, agent := range c.Agents {
+		agentIDs = slices.DeleteFunc(agentIDs, func(agentID string) bool { return agentID == agent.ID })
+	}
+	return slices.Compact(slices.Sorted(slices.Values(agentIDs)))
+}

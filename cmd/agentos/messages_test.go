@@ -95,7 +95,7 @@ func TestPeers_usable(t *testing.T) {
 		if _, voice, code := told(t, node, "peers", "ping", "stk_g"); code != cli.ExitUnreachable || !strings.Contains(voice, c.ping) {
 			t.Errorf("%+v: exit code %d, %s", c, code, voice)
 		}
-		const grant = "their tnt_b may run agt_x scopes runs:create, runs:read limits max-runs=5 max-class=internal"
+		const grant = "their tnt_b may run agt_x limits max-runs=5 max-class=internal"
 		if out, _, _ = told(t, node, "peers", "show", "stk_g"); !strings.Contains(squeeze(out), grant) {
 			t.Errorf("got\n%s\nwant %q", out, grant)
 		}

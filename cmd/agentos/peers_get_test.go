@@ -39,22 +39,28 @@ func globexWith(grants string) map[string]string {
 // squeeze replaces all white space with single spaces.
 func squeeze(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// TestPeersGet: the report on an organisation has all of its nodes, the agreement, the capabilities
-// and the grants, in that order and within 80 columns.
+// TestPeersGet: the report on an organisation says whether runs get through, and has what can be run, the
+// results, all nodes and the agreement, in that order and within 80 columns.
 //
 // Requirements: P3.
 func TestPeersGet(t *testing.T) {
 	node := globexWith(`[{"tenant_id":"tnt_a","local_tenant_id":"tnt_b","scopes":["runs:create","runs:read"]}]`)
+
+	node["GET /v1/route-stats"] = `{"route_stats":[
+		{"route_id":"rte_a","targets":[{"name":"globex","organization":"globex","states":["healthy"],"runs":2,"completed":2,"p50_ms":40}]},
+		{"route_id":"rte_b","targets":[{"name":"globex","organization":"globex","states":["failing"],"runs":3,"failed":3},
+			{"name":"initech","organization":"initech","states":["healthy"]}]}]}`
 
 	out, _, _ := told(t, node, "peers", "get", "globex")
 	fits(t, 80, strings.Split(out, "\n"))
 
 	rest := squeeze(out)
 	for _, want := range []string{
-		"organisation globex usable yes", "stk_g1 usable", "stk_g2 usable", "unreachable", "It refuses connections.",
-		"agreed protocol contract 1.2, API v1", "agreed features runs_forward, tunnel",
-		"missing check, receipts: not supported by the peer", "differs for stk_g1", "model tiers balanced, fast",
-		"tools tool.echo", "our tnt_a acts as their tnt_b may run all agents",
+		"organisation globex usable yes problem failing for the route rte_b", "tools tool.echo", "model tiers balanced, fast",
+		"our tnt_a acts as their tnt_b may run all agents", "rte_b failing 3 0 3 - rte_a healthy 2 2 0 40ms NODE",
+		"stk_g1 usable", "stk_g2 usable", "unreachable", "It refuses connections.",
+		"agreed protocol contract 1.2, API v1", "agreed features 2 of 4", "missing check, receipts: not supported by the peer",
+		"receipts runs aren't signed", "differs for stk_g1",
 	} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
@@ -62,8 +68,8 @@ func TestPeersGet(t *testing.T) {
 		}
 	}
 
-	if strings.Contains(out, "stk_i1") {
-		t.Errorf("got\n%s\nwant no node of initech", out)
+	if strings.Contains(out, "stk_i1") || strings.Contains(out, "runs_forward") {
+		t.Errorf("got\n%s\nwant no node of initech, and no agreed feature", out)
 	}
 
 	if out, _, _ := told(t, node, "peers", "get", "globex/stk_g1"); strings.Contains(out, "stk_g2") {
@@ -151,7 +157,7 @@ func TestPeersGet_offers(t *testing.T) {
 	out, said, _ := told(t, node, "peers", "get", "globex")
 	for _, want := range []string{
 		"globex/agt_a price free health unavailable", "globex/agt_b price free health healthy",
-		"globex/agt_c price free health unknown", "1 more, 1 of them unavailable", "docs/reference/federation.md#features",
+		"globex/agt_c price free health unknown", "1 more, 1 of them unavailable", "agents agt_a, agt_b, agt_c",
 	} {
 		if !strings.Contains(squeeze(out), want) || said != "" {
 			t.Errorf("got\n%s%s\nwant %q, and no message", out, said, want)

@@ -87,7 +87,7 @@ func TestTerminal(t *testing.T) {
 			{"runs list --all", []string{runID, "echo: agentos validate"}},
 			{"runs get " + runID, []string{"stk_globex_node_01"}},
 			{"peers list", []string{"STATE", "stk_globex_node_01", "usable", summarizer}},
-			{"peers get globex", []string{"usable", "stk_globex_node_01", "agreed features", "model tiers", "healthy", "all agents"}},
+			{"peers get globex", []string{"usable", "healthy", "model tiers", "all agents", "stk_globex_node_01", "agreed features"}},
 			{"peers show stk_globex_node_01 --all", []string{"agreed features"}},
 			{"peers compare stk_acme_node_01 stk_globex_node_01", []string{"differs"}},
 			{"usage", []string{"builtin/echo-1", "tokens per day", "5000000"}},

@@ -65,6 +65,9 @@ func TestReadme(t *testing.T) {
 
 			outputs = append(outputs, wantShown(t, dir, command, shown))
 			compared = append(compared, command)
+			if strings.Contains(command, "peers get") {
+				checkFitsTerminal(t, outputs[len(outputs)-1])
+			}
 		}
 	}
 
@@ -74,6 +77,15 @@ func TestReadme(t *testing.T) {
 		}
 	}
 	checkReadmeRuns(t, outputs)
+}
+
+// checkFitsTerminal checks that an output fits 24 lines of 80 columns.
+func checkFitsTerminal(t *testing.T, output string) {
+	t.Helper()
+	tooWide := regexp.MustCompile(`.{81}`).MatchString(output)
+	if tooWide || strings.Count(output, "\n") > 24 {
+		t.Errorf("got\n%s\nwant at most 24 lines of 80 columns", output)
+	}
 }
 
 // checkAdvice checks that the first command that "make up" suggests can be pasted, and that it names the

@@ -85,8 +85,8 @@ func TestPartner_NodesAgreementAndGrants(t *testing.T) {
 
 	page := b.page(base + "/partners/globex")
 	contains(t, section(page, "nodes"), "stk_1", "No route to host.", "stk_2", "stk_3")
-	contains(t, section(page, "negotiation"), "contract 1.2", "runs_forward", "fast", "agt_x", "different agreement applies to stk_3")
-	contains(t, section(page, "bought"), "acme/tnt_caller", "globex/tnt_host", "all agents", "used up until")
+	contains(t, section(page, "negotiation"), "contract 1.2", "all 1", "runs_forward", "different agreement applies to stk_3")
+	contains(t, section(page, "bought"), "acme/tnt_caller", "globex/tnt_host", "all agents", "used up until", "fast", "agt_x")
 	contains(t, section(page, "sold"), "globex/tnt_caller", "acme/tnt_host", "all agents", "memory:write")
 
 	for grants, want := range map[string][]string{

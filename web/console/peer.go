@@ -22,11 +22,18 @@ type peerView struct {
 	Partner *partners.Partner
 	// Advice is the command that removes what is in the way, if there is one.
 	Advice string
-	// Lacks are the features that the peer doesn't offer, and Limits what was agreed on.
-	Lacks  []string
+	// Limits are those that were agreed on.
 	Limits []pair
 	// Targets are those of the tenant's routes that lead to the node's organisation.
 	Targets *targets.Table
+}
+
+// CheckedPeering returns the ID of the peering that the button Check tests, or "".
+func (v peerView) CheckedPeering() string {
+	if v.State != "admitted" {
+		return ""
+	}
+	return v.PeeringID
 }
 
 // pair is a name with its value.
@@ -55,13 +62,6 @@ func (q *request) showPeer() error {
 	agreed := p.Agreement
 	if agreed == nil {
 		agreed = new(client.Agreement)
-	}
-	if c := p.Capabilities; c != nil {
-		for _, name := range slices.Sorted(maps.Keys(c.Supports)) {
-			if !c.Supports[name] && !slices.ContainsFunc(agreed.Missing, func(m client.Missing) bool { return m.Name == name }) {
-				v.Lacks = append(v.Lacks, name)
-			}
-		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(agreed.Limits)) {
 		v.Limits = append(v.Limits, pair{words(name), count(agreed.Limits[name])})
@@ -194,7 +194,7 @@ func factsOf(p *peerLine) []pair {
 	if c == nil {
 		return list
 	}
-	agents, tools := unlistedAgents(c), []string(nil)
+	agents, tools := peerstate.UnlistedAgents(c), []string(nil)
 	for _, a := range c.Agents {
 		agents = append(agents, strings.TrimSpace(a.ID+" "+a.Version))
 	}

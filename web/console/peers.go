@@ -236,18 +236,5 @@ func abilities(c *client.Capabilities) string {
 	for _, a := range c.Agents {
 		agents = append(agents, a.ID)
 	}
-	return strings.Join(append(agents, unlistedAgents(c)...), ", ")
-}
-
-// unlistedAgents returns the agents that a peer's grants name if it doesn't list any. The grant of
-// an offer doesn't allow listing them.
-func unlistedAgents(c *client.Capabilities) (agents []string) {
-	if len(c.Agents) > 0 {
-		return nil
-	}
-	for _, g := range c.Grants {
-		agents = append(agents, g.Agents...)
-	}
-	slices.Sort(agents)
-	return slices.Compact(agents)
+	return strings.Join(append(agents, peerstate.UnlistedAgents(c)...), ", ")
 }

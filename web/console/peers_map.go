@@ -202,11 +202,16 @@ func (s mapSize) box(o *organization, x, y, w int) mapBox {
 	return b
 }
 
+// defaultRegion is the region of a node that has set none. Beside a peer, it would read as "this cluster".
+const defaultRegion = "local"
+
 // label names a node in a box of the given width. The wide map adds the node's region or its problem.
 func (s mapSize) label(m *mapMark, width int) {
 	letters := float64(width-2*boxPad-markStep) / s.charNode
 	if s.caption > 0 {
-		m.Note = fit(m.Region, noteLetters)
+		if m.Region != defaultRegion {
+			m.Note = fit(m.Region, noteLetters)
+		}
 		if m.Bad() {
 			m.Note = m.Status
 		}

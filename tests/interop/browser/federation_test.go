@@ -103,7 +103,7 @@ func (f *federation) review(t *testing.T) {
 	c.checkMenuFits()
 
 	c.reloadUntil("partners/globex", "stk_globex_3")
-	c.has("#negotiation", "contract 1.2", "runs_forward")
+	c.has("#negotiation", "contract 1.2", "all ")
 	c.has("#bought", "agt_estimate", "Repair estimate", "$0.25 per run")
 	c.has("#sold", "globex/tnt_repairs", "Coverage check", "$0.50 per run")
 

@@ -2,6 +2,7 @@ package browser_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/form"
@@ -55,7 +56,7 @@ func (p *partners) outage(t *testing.T, c *console) {
 	} {
 		c.open(page.path)
 		c.showsWithoutScrolling(page.name, page.selector)
-		if form.Long() {
+		if form.Long() || page.name == "outage-peer" || page.name == "outage-node" {
 			c.review(page.name, false)
 		}
 	}
@@ -66,6 +67,7 @@ func (p *partners) outage(t *testing.T, c *console) {
 	c.has(`#targets tr[data-target="initech"]`, "healthy", "50 %", "$0.06")
 	c.open("partners/initech")
 	c.lacks("#targets", "failing")
+	c.showsWithoutScrolling("healthy-peer", "#verdict.is-good")
 }
 
 // showsWithoutScrolling fails the test unless an element is fully visible, on a screen and on a phone.
@@ -121,6 +123,28 @@ func (p *partners) routeOptions(t *testing.T, c *console) {
 	set("on_failure", "none")
 	set("sticky", "principal")
 	expect("none principal 0")
+
+	definition := func() string {
+		stored := p.acme.Want(t, 200, "GET", "/v1/federation/routes/rte_form", nil)
+		return strings.Replace(fmt.Sprint(stored.At("route")), stored.Str("route.updated_at"), "", 1)
+	}
+
+	set("new_target.name", "initech")
+	set("new_target.weight", "0")
+	expect("none principal 0")
+	c.has("#route", "Fallback")
+	c.review("route-fallback", false)
+
+	saved := definition()
+	const fallback = "map[max_data_classification:internal organization:initech weight:0]"
+	if !strings.Contains(saved, fallback) || !strings.Contains(saved, "no_client_tools:true") {
+		t.Errorf("got %s, want %s and no client tools", saved, fallback)
+	}
+
+	expect("none principal 0")
+	if got := definition(); got != saved {
+		t.Errorf("an untouched form: got %s, want %s", got, saved)
+	}
 
 	p.acme.Want(t, 204, "DELETE", "/v1/federation/routes/rte_form", nil)
 }

@@ -19,10 +19,13 @@ func peersGetCommand(a *cli.App) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "get PEER",
-		Short: "Show a peer's nodes, agreement, capabilities, offers and grants",
-		Long: `Show a peer as it last reported itself: its nodes, the protocol version and the features that were negotiated
-with it, its model tiers, agents and tools, and what it offers and grants to you. It contacts no peer; "peers check" tests
-the peering. The exit code is 0 whatever it shows. ` + peerstate.FeaturesPage + ` explains the features.
+		Short: "Show whether runs get through to a peer, what you can run there, and the results",
+		Long: `Show whether runs get through to a peer, what you can run there and at what price, and the results of your
+routes' newest runs there. Its nodes and the negotiated protocol follow, with each missing feature and what that prevents.
+--all lists the agreed features too, which ` + peerstate.FeaturesPage + ` explains.
+
+The command shows the peer's last report, and contacts no peer; "peers check" tests the peering. The exit code is 0
+whatever it shows.
 
 PEER is ORG, ORG/NODE or NODE. For ORG, the table lists all nodes; the rest, and the JSON output, describe the most
 available one. In the JSON output, agreement.usable is only the result of the negotiation; capabilities.grants says
@@ -50,10 +53,11 @@ whether you may run agents there.`,
 				}
 			}
 
+			r.loadRuns(cmd.Context())
 			return r.print()
 		}),
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "also show identifiers and limits, and shorten no list")
+	cmd.Flags().BoolVar(&all, "all", false, "also show features, scopes, identifiers and limits, and shorten no list")
 	return cmd
 }
 
@@ -69,6 +73,7 @@ type peerReport struct {
 	nodes []client.KnownPeer
 	// silent lists the organisation's addresses that don't respond, and that no known node has.
 	silent []client.AwayPeer
+	runs   []routedRuns
 }
 
 // loadNodes finds the other nodes of the peer's cluster.
@@ -104,7 +109,13 @@ func (r *peerReport) loadNodes(ctx context.Context) error {
 
 // print prints the sections of the report, with empty lines between them.
 func (r *peerReport) print() error {
-	if err := printFacts(r.newTable(), r.identityFacts()); err != nil {
+	summary := slices.Concat(
+		single(r.verdictFacts()), single(r.faultFacts()), r.offerTopics(), single(r.capabilityFacts()), r.grantTopics())
+	if err := printFacts(r.newTable(), factsOf(summary)); err != nil {
+		return err
+	}
+
+	if err := r.printRuns(); err != nil {
 		return err
 	}
 
@@ -112,11 +123,9 @@ func (r *peerReport) print() error {
 		return err
 	}
 
-	if err := r.printSection(slices.Concat(r.agreementTopics(), single(r.capabilityFacts()))); err != nil {
-		return err
-	}
-
-	return r.printSection(slices.Concat(r.offerTopics(), r.grantTopics()))
+	details := slices.Concat(r.agreementTopics(), single(r.identityFacts()), single(r.limitFacts()))
+	fmt.Fprintln(r.app.Out)
+	return printFacts(r.newTable(), factsOf(details))
 }
 
 // newTable returns a table that fits the screen. With --all, programs get each value on one line.
@@ -127,17 +136,11 @@ func (r *peerReport) newTable(heads ...string) *cli.Table {
 	return r.app.NewReportTable(heads...)
 }
 
-func (r *peerReport) printSection(topics []topic) error {
-	var list []fact
+func factsOf(topics []topic) (list []fact) {
 	for _, t := range topics {
 		list = append(list, t.facts...)
 	}
-	if len(list) == 0 {
-		return nil
-	}
-
-	fmt.Fprintln(r.app.Out)
-	return printFacts(r.newTable(), list)
+	return list
 }
 
 func printFacts(t *cli.Table, list []fact) error {

@@ -16,10 +16,10 @@ import (
 
 // Without --all, "peers get" shortens lists to this many items.
 const (
-	maxFeatures = 32
-	maxNames    = 8
-	maxOffers   = 5
-	maxGrants   = 3
+	maxRoutes = 3
+	maxNames  = 8
+	maxOffers = 5
+	maxGrants = 3
 )
 
 // fact is one line about a peer.
@@ -41,15 +41,15 @@ func single(facts []fact) []topic {
 	return topics
 }
 
-// topics returns all that "peers get" shows about one node, in the same order.
+// topics returns all that "peers get" shows about one node, apart from the results of runs.
 func (r *peerReport) topics() []topic {
 	if r.peer.Card != nil {
 		return single(cardFacts(r.peer))
 	}
 
 	return slices.Concat(
-		single(r.identityFacts()), r.nodeTopics(), r.agreementTopics(), single(r.capabilityFacts()),
-		r.offerTopics(), r.grantTopics())
+		single(r.verdictFacts()), single(r.identityFacts()), r.nodeTopics(), r.agreementTopics(),
+		single(r.capabilityFacts()), single(r.limitFacts()), r.offerTopics(), r.grantTopics())
 }
 
 // nodeTopics are the peer's columns in the table of nodes.
@@ -59,29 +59,34 @@ func (r *peerReport) nodeTopics() []topic {
 	return append(topics, topic{"federation listener", []fact{{"address", p.Address}}})
 }
 
-// identityFacts says who the peer is, and whether runs can go there.
-func (r *peerReport) identityFacts() []fact {
+// verdictFacts says who the peer is, and whether runs can go there.
+func (r *peerReport) verdictFacts() []fact {
 	p := r.peer
 	list := []fact{{"organisation", p.Organization}, {"usable", usableWithReason(p)}}
 	if r.all || !p.Reachable {
 		list = append(list, fact{"reachable", cli.YesNo(p.Reachable, p.Reason)})
 	}
+	return list
+}
 
+// identityFacts lists the identifiers that --all shows.
+func (r *peerReport) identityFacts() []fact {
 	if !r.all {
-		return list
+		return nil
 	}
 
-	return append(list,
-		fact{"ready", cli.YesNo(p.Ready, "")},
-		fact{"free slots", strconv.Itoa(p.FreeSlots)},
-		fact{"stack", p.StackID},
-		fact{"trust domain", p.TrustDomain},
-		fact{"cluster", p.ClusterID},
-		fact{"environment", p.Environment},
-		fact{"source", p.Source},
-		fact{"state", p.State},
-		fact{"peering", p.PeeringID},
-	)
+	p := r.peer
+	return []fact{
+		{"ready", cli.YesNo(p.Ready, "")},
+		{"free slots", strconv.Itoa(p.FreeSlots)},
+		{"stack", p.StackID},
+		{"trust domain", p.TrustDomain},
+		{"cluster", p.ClusterID},
+		{"environment", p.Environment},
+		{"source", p.Source},
+		{"state", p.State},
+		{"peering", p.PeeringID},
+	}
 }
 
 // usableWithReason is like usable, and says why a peer that responds can't take runs.
@@ -113,9 +118,18 @@ func (r *peerReport) agreementTopics() []topic {
 		protocol = "contract " + agreement.Contract + ", API " + agreement.APIVersion
 	}
 
+	features := peerstate.CountFeatures(r.peer)
+	switch {
+	case len(agreement.Features) == 0:
+	case r.all:
+		features = set(agreement.Features)
+	default:
+		features += "; --all lists them"
+	}
+
 	topics := []topic{
 		{"agreed contract", []fact{{"agreed protocol", protocol}}},
-		{"agreed features", []fact{{"agreed features", cmp.Or(r.names(agreement.Features, maxFeatures), "none")}}},
+		{"agreed features", []fact{{"agreed features", features}}},
 	}
 	topics = append(topics, r.missingTopics(agreement.Missing)...)
 
@@ -129,18 +143,22 @@ func (r *peerReport) agreementTopics() []topic {
 	if r.all && r.peer.Capabilities != nil {
 		list = append(list, unagreedFacts(r.peer.Capabilities, agreement)...)
 	}
-	if !r.comparing {
+	if r.all && !r.comparing {
 		list = append(list, fact{"about features", peerstate.FeaturesPage})
 	}
 	return append(topics, single(list)...)
 }
 
-// missingTopics says what the agreement lacks, and why. Without --all, names with the same reason share
-// a row, because another implementation may lack most features.
+// missingTopics says what the agreement lacks, why, and what that prevents. Without --all, a reason is
+// given once, because another implementation may lack most features.
 func (r *peerReport) missingTopics(missing []client.Missing) (topics []topic) {
 	if r.all {
 		for _, m := range missing {
-			topics = append(topics, topic{"missing " + m.Name, []fact{{"missing", m.Name + ": " + m.Reason}}})
+			list := []fact{{"missing", m.Name + ": " + m.Reason}}
+			if effect := peerstate.WithoutFeature(m.Name); effect != "" && !r.comparing {
+				list = append(list, fact{"  effect", effect})
+			}
+			topics = append(topics, topic{"missing " + m.Name, list})
 		}
 		return topics
 	}
@@ -149,6 +167,12 @@ func (r *peerReport) missingTopics(missing []client.Missing) (topics []topic) {
 	byReason := peerstate.MissingByReason(missing)
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		list = append(list, fact{"missing", set(byReason[reason]) + ": " + reason})
+
+		for _, name := range byReason[reason] {
+			if effect := peerstate.WithoutFeature(name); effect != "" {
+				list = append(list, fact{"  " + name, effect})
+			}
+		}
 	}
 	return single(list)
 }
@@ -200,7 +224,8 @@ func (r *peerReport) capabilityFacts() []fact {
 		return nil
 	}
 
-	var agents, tools []string
+	var tools []string
+	agents := peerstate.UnlistedAgents(c)
 	for _, agent := range c.Agents {
 		name := agent.ID
 		if r.all && agent.Version != "" {
@@ -219,16 +244,21 @@ func (r *peerReport) capabilityFacts() []fact {
 		agentsText = strings.TrimPrefix(r.names(agents, maxNames)+"; "+omitted, "; ")
 	}
 
-	list := []fact{
-		{"model tiers", disclosed(c.Models.Tiers)},
+	return []fact{
 		{"agents", agentsText},
 		{"tools", disclosed(tools)},
+		{"model tiers", disclosed(c.Models.Tiers)},
 	}
-	if !r.all {
-		return list
+}
+
+// limitFacts lists the backends and limits that --all shows.
+func (r *peerReport) limitFacts() []fact {
+	c := r.peer.Capabilities
+	if c == nil || !r.all {
+		return nil
 	}
 
-	list = append(list, fact{"model backends", disclosed(c.Models.Backends)})
+	list := []fact{{"model backends", cmp.Or(r.names(c.Models.Backends, maxNames), "none disclosed")}}
 	for _, name := range slices.Sorted(maps.Keys(c.Limits)) {
 		list = append(list, fact{"limit " + name, strconv.FormatInt(c.Limits[name], 10)})
 	}
@@ -316,7 +346,9 @@ func (r *peerReport) grantTopics() (topics []topic) {
 		list := []fact{
 			{"grant", fmt.Sprintf("our %s acts as their %s", g.TenantID, g.LocalTenantID)},
 			{"  may run", r.grantedAgents(&g)},
-			{"  scopes", cmp.Or(set(g.Scopes), "none")},
+		}
+		if r.all || !peerstate.AllowsRuns(g) {
+			list = append(list, fact{"  scopes", cmp.Or(set(g.Scopes), "none")})
 		}
 
 		if limits := grantLimits(&g); len(limits) > 0 {

@@ -44,6 +44,8 @@ func (p *Partner) ReachableNodes() (count int) {
 type Negotiation struct {
 	*client.Agreement
 	StackID string
+	// Count says how many features were agreed.
+	Count string
 	// Differing lists the partner's nodes that have a different agreement.
 	Differing            []string
 	MissingByReason      map[string][]string
@@ -55,6 +57,29 @@ type Negotiation struct {
 // FeaturesPage returns the part of the manual that explains the features.
 func (*Negotiation) FeaturesPage() string { return peerstate.FeaturesPage }
 
+// Effect says what the lack of a feature prevents, or returns "".
+func (*Negotiation) Effect(feature string) string { return peerstate.WithoutFeature(feature) }
+
+// Obstacle says in a clause why no runs can be sent to the partner, or returns "".
+func (p *Partner) Obstacle() string {
+	node := p.Best()
+	if node == nil {
+		return "none of its nodes has responded"
+	}
+
+	switch state := peerstate.Of(node); {
+	case state == peerstate.Usable:
+		return ""
+	case state == peerstate.NoGrant:
+		return "no grant allows runs"
+	case node.State != "admitted":
+		return "the peering is " + node.State
+	case !node.Reachable:
+		return "none of its nodes responds"
+	}
+	return "no protocol has been agreed"
+}
+
 // Negotiation returns the result of the negotiation with the partner's best node, or nil.
 func (p *Partner) Negotiation() *Negotiation {
 	node := p.Best()
@@ -65,6 +90,7 @@ func (p *Partner) Negotiation() *Negotiation {
 	n := &Negotiation{
 		Agreement:       node.Agreement,
 		StackID:         node.StackID,
+		Count:           peerstate.CountFeatures(node),
 		Differing:       peerstate.Differing(p.Nodes, node.Agreement),
 		MissingByReason: peerstate.MissingByReason(node.Agreement.Missing),
 	}
@@ -74,6 +100,7 @@ func (p *Partner) Negotiation() *Negotiation {
 
 	n.OmittedAgents = peerstate.OmittedAgents(node)
 	n.Tiers = node.Capabilities.Models.Tiers
+	n.Agents = peerstate.UnlistedAgents(node.Capabilities)
 	for _, agent := range node.Capabilities.Agents {
 		n.Agents = append(n.Agents, agent.ID)
 	}

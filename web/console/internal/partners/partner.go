@@ -91,6 +91,16 @@ func (v *partnerView) NewOfferPath() string {
 	return ui.Path("offers", page) + "?" + query.Encode()
 }
 
+// CheckedPeering returns the ID of the peering that the button Check tests, or "".
+func (v *partnerView) CheckedPeering() string {
+	for _, p := range v.Peerings {
+		if p.Local == nil && p.State == "active" {
+			return p.ID
+		}
+	}
+	return ""
+}
+
 // ok notes an error, so that the other parts are still shown.
 func (v *partnerView) ok(part string, err error) bool {
 	if err != nil {

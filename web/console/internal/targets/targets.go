@@ -111,6 +111,11 @@ func (t *Table) Faulty() *Table {
 	return t.only(maxRows, func(r Row) bool { return !r.Healthy() && r.RouteID != "" })
 }
 
+// HasFault reports whether any target isn't healthy.
+func (t *Table) HasFault() bool {
+	return t != nil && slices.ContainsFunc(t.Rows, func(r Row) bool { return !r.Healthy() })
+}
+
 // AtPeer returns the targets that lead to an organisation.
 func (t *Table) AtPeer(organization string) *Table {
 	part := t.only(maxRows, func(r Row) bool { return r.Organization == organization })

@@ -1,0 +1,101 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// routedRuns are the state and the results of one route's target at the peer.
+type routedRuns struct {
+	route string
+	client.TargetStats
+}
+
+// loadRuns reads the figures of the caller's runs at the peer, those with a fault first. The report
+// does without them if the key or the node's release has none.
+func (r *peerReport) loadRuns(ctx context.Context) {
+	if r.peer.Source == "member" {
+		return
+	}
+
+	stats, err := r.conn.RouteStats(ctx, "")
+	absent := fault.Is(err, fault.NotFound) || fault.Is(err, fault.Forbidden)
+	if err != nil && !absent {
+		r.app.Say("warning: failed to read the results of your runs: %s", cli.Escape(fault.Of(err).Message))
+	}
+
+	var healthy []routedRuns
+	for _, route := range stats {
+		for _, target := range route.Targets {
+			runs := routedRuns{*cmp.Or(route.RouteID, new("(none)")), target}
+			if target.Name != target.Organization {
+				runs.route += " to " + target.Name
+			}
+
+			switch {
+			case target.Organization != r.peer.Organization:
+			case target.Healthy():
+				healthy = append(healthy, runs)
+			default:
+				r.runs = append(r.runs, runs)
+			}
+		}
+	}
+
+	slices.SortStableFunc(r.runs, func(a, b routedRuns) int { return cmp.Compare(b.Failed, a.Failed) })
+	slices.SortStableFunc(healthy, func(a, b routedRuns) int { return cmp.Compare(b.Runs, a.Runs) })
+	r.runs = append(r.runs, healthy...)
+}
+
+// faultFacts says that runs don't get through although the peer responds.
+func (r *peerReport) faultFacts() []fact {
+	if len(r.runs) == 0 || r.runs[0].Healthy() || !r.peer.Reachable {
+		return nil
+	}
+
+	worst := r.runs[0]
+	return []fact{{"problem", strings.Join(worst.States, ", ") + " for the route " + worst.route}}
+}
+
+func (r *peerReport) printRuns() error {
+	if len(r.runs) == 0 {
+		return nil
+	}
+
+	shown := r.runs
+	if !r.all {
+		shown = shown[:min(len(shown), maxRoutes)]
+	}
+
+	t := r.newTable("route", "state", "runs", "completed", "failed", "median", "cost")
+	t.Layout = cli.Layout{Optional: []string{"cost", "median"}}
+
+	for _, runs := range shown {
+		median, cost := "-", "-"
+		if runs.Completed > 0 {
+			median = cli.RunDuration(runs.P50MS)
+		}
+		if runs.CostUSD != nil {
+			cost = "$" + cli.FormatDollars(*runs.CostUSD)
+		}
+
+		t.Row(runs.route, strings.Join(runs.States, ", "), runs.Runs, runs.Completed, runs.Failed, median, cost)
+	}
+
+	fmt.Fprintln(r.app.Out)
+	if err := t.Flush(); err != nil {
+		return err
+	}
+
+	if omitted := len(r.runs) - len(shown); omitted > 0 {
+		fmt.Fprintln(r.app.Out, "and "+more(omitted))
+	}
+	return nil
+}
