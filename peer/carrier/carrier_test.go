@@ -188,13 +188,14 @@ func TestDial_Failures(t *testing.T) {
 	}{
 		{"a.test:1", failing(&net.DNSError{Err: "no such host"}), "name", "a.test does not resolve", "DNS"},
 		{"a.test:1", failing(errors.New("refused")), "tcp", "refused", "--federation-proxy"},
+		{"a.test:1", failing(errors.New("no route")), "tcp", "no route", "the peer's node may be down"},
 		{"a.test:1", carrier.Options{Proxy: through(t, proxy.URL, "bob")}, "tcp proxy", "407", "credentials"},
 		{ingress.URL, carrier.Options{Roots: x509.NewCertPool()}, "tcp outer_tls", "unknown authority", "--federation-web-ca-file"},
 		{ingress.URL + "/x", carrier.Options{Roots: roots}, "tcp outer_tls websocket", "404", trust.ConnectPath},
 		{noUpgrade.URL, carrier.Options{}, "tcp websocket", "426", "Upgrade"},
 		{redirecting.URL, carrier.Options{}, "tcp websocket", "302", "redirects"},
 		{ingress.Listener.Addr().String(), carrier.Options{}, "tcp mutual_tls", "terminates TLS", "--federation-web-listen"},
-		{noUpgrade.Listener.Addr().String(), carrier.Options{}, "tcp mutual_tls", "does not use TLS", "--url"},
+		{noUpgrade.Listener.Addr().String(), carrier.Options{}, "tcp mutual_tls", "does not use TLS; this may be the peer's API port", "--url"},
 		{trust.TunnelAddress, carrier.Options{}, "tunnel", "accepts no inbound connections", "peers check"},
 	} {
 		t.Run(c.reason, func(t *testing.T) {

@@ -21,8 +21,9 @@ const (
 )
 
 // TerminatedRemedy is the remedy for a server that speaks TLS or HTTP in place of a node.
-const TerminatedRemedy = "the other organisation must pass TCP through to its federation listeners, or start its " +
-	"nodes with --federation-web-listen behind the ingress; then give the ingress's URL to 'agentos peerings accept " +
+const TerminatedRemedy = "use the address of a federation listener, not of the API; behind an ingress, " +
+	"the other organisation must pass TCP through to its federation listeners, or start its " +
+	"nodes with --federation-web-listen; then give the ingress's URL to 'agentos peerings accept " +
 	"--url' or 'agentos peerings addresses'"
 
 // Conn is a connection to a federation listener before mutual TLS. Its owner must call Handshake.
@@ -76,16 +77,18 @@ func diagnose(err error, verified bool, foreign *x509.Certificate) (reason, reme
 		if len(foreign.DNSNames) > 0 {
 			name = strings.Join(foreign.DNSNames, ", ")
 		}
-		return fmt.Sprintf("an ingress or proxy terminates TLS: the server certificate is for %.100q, not for a node", name),
+		return fmt.Sprintf("an ingress or proxy terminates TLS, or this is the peer's API port: the server certificate is for "+
+				"%.100q, not for a node", name),
 			TerminatedRemedy
 	case plain:
-		return "the server does not use TLS", TerminatedRemedy
+		return "the server does not use TLS; this may be the peer's API port", TerminatedRemedy
 	case alert && verified:
 		return "the peer rejected this node's certificate (" + op.Err.Error() + "): the peer may have suspended or " +
 				"revoked the peering",
 			RefusedRemedy
 	case alert:
-		return "an ingress or proxy terminates TLS and rejected the handshake (" + op.Err.Error() + ")", TerminatedRemedy
+		return "an ingress or proxy terminates TLS and rejected the handshake (" + op.Err.Error() + "), or this is " +
+			"the peer's API port", TerminatedRemedy
 	case rejected:
 		return Reason(err), OtherCARemedy
 	}

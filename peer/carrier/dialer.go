@@ -66,7 +66,8 @@ func (d *Dialer) Dial(ctx context.Context, address string) (*Conn, error) {
 		c.raw, err = d.connect(ctx, &c.path, proxy, Host(address))
 	} else {
 		c.raw, err = d.tcp(ctx, &c.path, Host(address), "",
-			"check the address, and that a firewall allows it; behind a proxy, start the nodes with --federation-proxy")
+			"the peer's node may be down; otherwise check the address, and that a firewall allows it; behind a proxy, "+
+				"start the nodes with --federation-proxy")
 	}
 	if err == nil && web != nil {
 		c.raw, err = d.upgrade(ctx, &c.path, c.raw, web)

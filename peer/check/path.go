@@ -197,8 +197,9 @@ func (k *check) pathRemedy(s carrier.Step) string {
 			"if it was reinstalled: agentos peerings delete %[2]s --yes-really, and pair again",
 			k.addressCommand(), k.peering.Organization)
 	case s.Remedy == carrier.TerminatedRemedy:
-		return k.atPeer("pass TCP through to the federation listeners; or start the nodes with --federation-web-listen "+
+		atIngress := k.atPeer("pass TCP through to the federation listeners; or start the nodes with --federation-web-listen "+
 			"behind the ingress, and then here: agentos peerings addresses %s URL", k.peering.Organization)
+		return "for the API's port: " + k.addressCommand() + "; for an ingress, " + atIngress
 	case s.Name == carrier.Tunnel:
 		return "the peer must open the tunnel, so check from its side; " + k.atPeer("agentos peers check %s", k.o.Self.Organization)
 	}

@@ -101,6 +101,11 @@ func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Reques
 		if i := slices.IndexFunc(named, func(c registry.Card) bool { return c.Fingerprint == want }); i >= 0 {
 			return &named[i], nil
 		}
+		if !trust.ValidFingerprint(want) {
+			return nil, fault.New(fault.Forbidden,
+				"The expected fingerprint must have all 64 hexadecimal digits: ask %s for the whole of it.", r.Organization).
+				With("field", "expect_fingerprint")
+		}
 		return nil, errFingerprint("introduction", r.Organization, via.Organization)
 	}
 	for _, seen := range s.Seen() {

@@ -102,6 +102,11 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 				"cluster instead, and ask the other organisation to accept it.")
 	}
 	if want := trust.PlainFingerprint(r.Fingerprint); want != "" && want != inv.CA {
+		if !trust.ValidFingerprint(want) {
+			return nil, false, 0, fault.New(fault.Forbidden,
+				"The expected fingerprint must have all 64 hexadecimal digits: ask the other organisation for the whole of it.")
+		}
+
 		// With the whole fingerprint, people could copy it from the error and skip the check.
 		return nil, false, 0, fault.New(fault.Forbidden,
 			"The invitation's CA fingerprint %.8s… does not match the expected fingerprint %.64s: confirm the fingerprint with "+

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -46,12 +47,6 @@ A customer's grant is named by the customer's id, or by prg_local/ID.`,
 		}, func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
 			if _, err := changeGrants(ctx, a, c, p.ID, grantChange{keep: true, remove: []string{theirs}}); err != nil {
 				return err
-			}
-			offers, _ := peeringOffers(ctx, c, p) // the grant is deleted all the same
-			for _, o := range offers {
-				if o.PartnerTenantID == theirs {
-					a.Say("warning: the offer %s of %s can't be used without a grant", o.ID, cli.Escape(o.AgentID))
-				}
 			}
 			return a.PrintDone("deleted", cli.Escape(cmp.Or(p.Organization, p.ID)+"/"+theirs))
 		}),
@@ -135,10 +130,19 @@ func showGrant(ctx context.Context, a *cli.App, c *cli.Conn, p *client.Peering, 
 	return a.PrintResult(map[string]peerGrant{"grant": g}, func(t *cli.Table) {
 		t.Row("grant", g.name())
 		t.Row("acts as", g.LocalTenantID)
+		t.Row("may run", runnableAgents(&g.Grant))
 		t.Row("access", grantTerms(&g.Grant))
 		t.Row("visibility", exportExposure(&g.Grant, offers))
 		budgetRows(t, slices.DeleteFunc(p.Budgets, func(b client.GrantBudgetStatus) bool { return b.TenantID != theirs }))
 	})
+}
+
+// runnableAgents says which agents a grant allows to be run.
+func runnableAgents(g *client.Grant) string {
+	if !peerstate.AllowsRuns(*g) {
+		return "no agents"
+	}
+	return cmp.Or(strings.Join(g.Agents, ", "), "all agents")
 }
 
 func grantsListCommand(a *cli.App) *cobra.Command {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -211,8 +212,25 @@ func changeGrants(ctx context.Context, a *cli.App, c *cli.Conn, peering string, 
 		}
 		if err == nil {
 			sayLostGrants(a, before.Exports, after.Exports, ch)
+			warnOfEndedOffers(ctx, a, c, before, after)
 		}
 		return after, err
+	}
+}
+
+// warnOfEndedOffers names the offers that a change of the grants has made unusable.
+func warnOfEndedOffers(ctx context.Context, a *cli.App, c *cli.Conn, before, after *client.Peering) {
+	offers, _ := peeringOffers(ctx, c, after) // the grants are changed all the same
+
+	for _, o := range offers {
+		allows := func(g client.Grant) bool {
+			hasAgent := g.Agents == nil || slices.Contains(g.Agents, o.AgentID)
+			return offeredUnder(&o, &g) && peerstate.AllowsRuns(g) && hasAgent
+		}
+
+		if slices.ContainsFunc(before.Exports, allows) && !slices.ContainsFunc(after.Exports, allows) {
+			a.Say("warning: the offer %s of %s can't be used without a grant for that agent", o.ID, cli.Escape(o.AgentID))
+		}
 	}
 }
 

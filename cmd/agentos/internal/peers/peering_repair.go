@@ -54,6 +54,9 @@ directory there, and compare the fingerprint over another channel. Grants and ru
 			if err != nil {
 				return err
 			}
+			if fingerprint != "" && !trust.ValidFingerprint(trust.PlainFingerprint(fingerprint)) {
+				return cli.UsageError("--expect-fingerprint must have all 64 hexadecimal digits; nothing was changed")
+			}
 			if shown := trust.Fingerprint(authorities[0]); fingerprint != "" && trust.PlainFingerprint(fingerprint) != shown {
 				return cli.UsageError("CA fingerprint mismatch: the first certificate in %s has the unexpected fingerprint %s; "+
 					"nothing was changed", file, shown)
