@@ -141,8 +141,8 @@ func (w *uninitialized) checkNoCluster(ctx context.Context, req *cluster.InitReq
 				return mayBelong(addr, err)
 			default:
 				return fault.New(fault.Unavailable,
-					"Cannot create a cluster: the node at %s did not respond. %s Start that node, or pass --without %s if it is "+
-						"permanently lost.", addr, fault.Of(err).Message, addr).
+					"Cannot create a cluster: the node at %s did not respond. %s Start that node, and try again.",
+					addr, fault.Of(err).Message).
 					With("service", "cluster").With("address", addr)
 			}
 		}

@@ -87,6 +87,7 @@ func TestFormation_InitOnce(t *testing.T) {
 	first.AwaitWaiting(t)
 	second.AwaitWaiting(t)
 	refused("one can't be asked", 7, "the node at "+third.ClusterAddr()+" did not respond")
+	refused("the hint", 7, "hint: if that node is permanently lost, add --without "+third.ClusterAddr())
 	refused("another was given up", 7, "the node at "+third.ClusterAddr()+" did not respond", "--without", second.ClusterAddr())
 	other := harness.NewSecretCluster(t, suite.Binary(t), &starter, trio...)
 	refused("another secret", 4, "Unknown join secret", "--join-secret-file", other.SecretFile())

@@ -64,7 +64,7 @@ It can run anywhere in the nodes' network. If its response was lost, run it agai
 			defer file.Discard()
 			addr, made, err := Init(cmd.Context(), secret, join, without)
 			if err != nil {
-				return cli.WithHint(err, "") // whose message says what to do
+				return cli.WithHint(err, withoutHint(err))
 			}
 			if err := printInit(a, made, file); err != nil {
 				return err
@@ -140,4 +140,13 @@ func ConfirmInit(ctx context.Context, a *cli.App, secret trust.JoinSecret, addr 
 		return cli.Fail(cli.ExitUnreachable, context.Cause(ctx), "keep the admin key: it will work as soon as the node is ready")
 	}
 	return nil
+}
+
+// withoutHint returns how to do without a node that hasn't responded. Other errors say themselves what to do.
+func withoutHint(err error) string {
+	address, _ := fault.Of(err).Details["address"].(string)
+	if address == "" || !fault.Is(err, fault.Unavailable) {
+		return ""
+	}
+	return "if that node is permanently lost, add --without " + cli.ShellQuote(address)
 }
