@@ -6,14 +6,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -21,7 +18,7 @@ import (
 type editedRoute struct {
 	tenant     *harness.Tenant
 	id         string
-	definition client.Route
+	definition string
 }
 
 func (r *editedRoute) path() string { return "/v1/federation/routes/" + r.id }
@@ -29,7 +26,7 @@ func (r *editedRoute) path() string { return "/v1/federation/routes/" + r.id }
 func (r *editedRoute) reset(t *testing.T) {
 	t.Helper()
 	r.tenant.Do(t, "DELETE", r.path(), nil)
-	r.tenant.Want(t, 201, "PUT", r.path(), map[string]client.Route{"route": r.definition})
+	r.tenant.Want(t, 201, "PUT", r.path(), harness.JSON(`{"route":%s}`, r.definition))
 }
 
 // fields returns the stored route by the paths of its fields, such as targets.0.weight.
@@ -84,38 +81,29 @@ func fullRoutes(t *testing.T) (m *market, written, bought *editedRoute) {
 	m = pairOf(t, suite.Binary(t), suite.Binary(t), 1).market(t)
 	m.offerPriced(t, "--per-run", "0.25", "--repeatable")
 
-	route := client.Route{
-		Match: client.RouteMatch{
-			AgentID: pricedAgent, Labels: map[string]string{"team": "red"}, ModelTier: "fast", Region: "eu",
-			DataClassification: "public", RequiredCapabilities: []string{"receipts"},
-		},
-		Targets: []client.RouteTarget{
-			{Organization: "globex", Weight: new(3), Redact: new("pol_reversible"), MaxDataClassification: "internal"},
-			{Organization: "initech", StackID: "stk_i", Weight: new(2), MaxDataClassification: "confidential"},
-			{Local: true, Weight: new(0)},
-		},
-		Redact: "pol_default", RequireReceipts: true, NoClientTools: true, AdoptTimeout: true, RestoreValues: true,
-		LostAfterMS: 30_000, MaxHoldMS: 10_000, OnLost: "replace", OnFailure: "avoid", SlowAfterMS: new(int64(2000)), Sticky: "user",
-	}
-	written = &editedRoute{m.buyer, "rte_written.eu-1", route}
-	bought = &editedRoute{m.buyer, "rte_globex_" + pricedAgent, route}
+	const route = `{
+		"match":{"agent_id":%q,"labels":{"team":"red"},"model_tier":"fast","region":"eu","data_classification":"public",
+			"required_capabilities":["receipts"]},
+		"targets":[
+			{"organization":"globex","weight":3,"redact":"pol_reversible","max_data_classification":"internal"%s},
+			{"organization":"initech","stack_id":"stk_i","weight":2,"max_data_classification":"confidential"},
+			{"local":true,"weight":0}%s],
+		"redact":"pol_default","require_receipts":true,"no_client_tools":true,"adopt_timeout":true,"restore_values":true,
+		"lost_after_ms":30000,"max_hold_ms":10000,"on_lost":"replace","on_failure":"avoid","slow_after_ms":2000,"sticky":"user"}`
+	written = &editedRoute{m.buyer, "rte_written.eu-1", fmt.Sprintf(route, pricedAgent, "", "")}
+	bought = &editedRoute{tenant: m.buyer, id: "rte_globex_" + pricedAgent}
 
-	var used struct{ Route client.Route }
-	if err := json.Unmarshal(m.buyer.Want(t, 200, "GET", bought.path(), nil).Body, &used); err != nil {
+	terms, err := json.Marshal(m.buyer.Want(t, 200, "GET", bought.path(), nil).At("route.targets.0.terms"))
+	if err != nil {
 		t.Fatal(err)
 	}
 
-	bought.definition.Targets = slices.Clone(route.Targets)
-	seller := &bought.definition.Targets[0]
-	seller.Terms = used.Route.Targets[0].Terms
-	seller.Pinned = used.Route.Targets[0].Pinned
-	seller.Pinned.Description = "It's <b> $(x) `y` \\n 100% é 😀\nagentos routes list"
-	seller.Announced = &client.AnnouncedTerms{Terms: *seller.Terms, From: used.Route.CreatedAt.AddDate(1, 0, 0)}
-	seller.ToolID = "tool.bought"
+	const description = "It's <b> $(x) `y` \\n 100% é 😀\nagentos routes list"
+	offer := fmt.Sprintf(`,"terms":%s,"announced":{"terms":%[1]s,"from":"2100-01-01T00:00:00Z"},"tool_id":"tool.bought",
+		"pinned":{"kind":"agent","name":"Sold","description":%q,"input_schema":{"type":"object","title":"<é>"}}`, terms, description)
+	department := fmt.Sprintf(`,{"organization":"acme","seller_tenant_id":"tnt_seller","terms":%s,"max_data_classification":"public"}`, terms)
 
-	bought.definition.Targets = append(bought.definition.Targets, client.RouteTarget{
-		Organization: "acme", SellerTenantID: "tnt_seller", Terms: seller.Terms, MaxDataClassification: "public",
-	})
+	bought.definition = fmt.Sprintf(route, pricedAgent, offer, department)
 	return m, written, bought
 }
 
@@ -141,9 +129,23 @@ func checkEveryField(t *testing.T, r *editedRoute) {
 		set[targetPath.ReplaceAllString(path, "targets.")] = true
 	}
 
-	for prefix, value := range map[string]any{"": placement.Route{}, "match.": placement.Match{}, "targets.": placement.Target{}} {
-		for field := range reflect.TypeOf(value).Fields() {
-			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+	root, err := harness.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := os.ReadFile(filepath.Join(root, "peer", "placement", "route.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for prefix, typeName := range map[string]string{"": "Route", "match.": "Match", "targets.": "Target"} {
+		declaration := regexp.MustCompile(`(?s)\ntype ` + typeName + ` struct \{.*?\n\}`).Find(source)
+		if declaration == nil {
+			t.Fatalf("got no type %s in the stored route's source, want it", typeName)
+		}
+
+		for _, tag := range regexp.MustCompile(`json:"(\w+)`).FindAllSubmatch(declaration, -1) {
+			name := string(tag[1])
 			if name != "match" && name != "targets" && !set[prefix+name] {
 				t.Errorf("got no %s%s in the test's route, want every field", prefix, name)
 			}
@@ -245,10 +247,8 @@ func checkRestoring(t *testing.T, r *editedRoute) {
 
 // checkTargetEdits adds targets and a ruleset to a route with a member of the own cluster.
 func checkTargetEdits(t *testing.T, m *market) {
-	r := &editedRoute{m.buyer, "rte_r", client.Route{
-		Match: client.RouteMatch{AgentID: "agt_tri"}, MaxHoldMS: 10_000,
-		Targets: []client.RouteTarget{{StackID: "stk_acme_1"}, {Organization: "hooli", MaxDataClassification: "internal"}},
-	}}
+	r := &editedRoute{m.buyer, "rte_r", `{"match":{"agent_id":"agt_tri"},"max_hold_ms":10000,
+		"targets":[{"stack_id":"stk_acme_1"},{"organization":"hooli","max_data_classification":"internal"}]}`}
 	const newPeer = "targets.2.max_data_classification targets.2.organization targets.2.weight"
 
 	for _, c := range []struct{ verb, flags, changed, says string }{

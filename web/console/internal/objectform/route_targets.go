@@ -92,7 +92,7 @@ func newTargetFields() form.Fields {
 	const inherited = "as for the other targets"
 
 	limit := dataClass(newTarget + ".max_data_classification")
-	limit.Label += " to the new target"
+	limit.Label = "Highest data class for the new target"
 	limit.Placeholder = inherited
 	limit.Hint = ""
 	limit.Advanced = true
