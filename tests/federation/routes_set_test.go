@@ -101,7 +101,8 @@ func fullRoutes(t *testing.T) (m *market, written, bought *editedRoute) {
 	const description = "It's <b> $(x) `y` \\n 100% é 😀\nagentos routes list"
 	offer := fmt.Sprintf(`,"terms":%s,"announced":{"terms":%[1]s,"from":"2100-01-01T00:00:00Z"},"tool_id":"tool.bought",
 		"pinned":{"kind":"agent","name":"Sold","description":%q,"input_schema":{"type":"object","title":"<é>"}}`, terms, description)
-	department := fmt.Sprintf(`,{"organization":"acme","seller_tenant_id":"tnt_seller","terms":%s,"max_data_classification":"public"}`, terms)
+	department := fmt.Sprintf(`,{"organization":"acme","seller_tenant_id":"tnt_seller",
+		"terms":%s,"max_data_classification":"public"}`, terms)
 
 	bought.definition = fmt.Sprintf(route, pricedAgent, offer, department)
 	return m, written, bought

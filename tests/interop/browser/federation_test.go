@@ -121,6 +121,10 @@ func (f *federation) review(t *testing.T) {
 		{"node", "/console/peers/globex/stk_globex_2", false},
 		{"explain", "/console/peers/explain?agent=agt_estimate", false},
 	})
+
+	c.open("partners/globex")
+	c.click(`.head button[value="check"]`)
+	c.shows("The check")
 }
 
 // checkMenuFits checks that the menu shows the overview, five groups and only the current group's tabs

@@ -103,7 +103,10 @@ func newTargetFields() form.Fields {
 			Options: []form.Option{{Value: "local", Label: "this cluster"}},
 			Hint:    "A new target gets the ruleset of the other targets, and their strictest limit on the data class.",
 		},
-		{Name: newTarget + ".weight", Label: "Weight of the new target", Kind: form.Number, Placeholder: "1", Half: true, Hint: fallbackHint},
+		{
+			Name: newTarget + ".weight", Label: "Weight of the new target", Kind: form.Number, Placeholder: "1", Half: true,
+			Hint: fallbackHint,
+		},
 		limit,
 		{
 			Name: newTarget + ".redact", Label: "Redaction ruleset for the new target", Placeholder: inherited,
@@ -220,5 +223,6 @@ func refusal(err error, adds bool) error {
 		field = removedTargets
 	}
 
-	return fault.Invalid(field, "Nothing was saved, because %s. Choose %s for that target.", undecided.Reason, strings.Join(choices, " and "))
+	return fault.Invalid(field, "Nothing was saved, because %s. Choose %s for that target.",
+		undecided.Reason, strings.Join(choices, " and "))
 }
