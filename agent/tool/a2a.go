@@ -250,11 +250,12 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	}
 
 	o.HideCrashes = a2a.SharesErrors(ctx) // the request for the card may fail too
+	o.Pinned = (*a2a.Card)(in.Tool.Card)
 	card, err := fetchCard(ctx, o, fault.Timeout)
 	if err != nil {
 		return nil, m, err
 	}
-	if changes := card.Changes((*a2a.Card)(in.Tool.Card)); len(changes) > 0 {
+	if changes := card.Changes(o.Pinned); len(changes) > 0 {
 		return nil, m, fault.New(fault.Conflict,
 			"Cannot call the remote A2A agent: its Agent Card has changed (%s). To accept the changes, run 'agentos tools refresh %s'.",
 			fault.Enumerate(changes), in.Tool.ID).With("reason", "card_changed")

@@ -93,6 +93,31 @@ func (s *Set) Message(text string) string {
 	return secrets.maskText(text)
 }
 
+// Error returns err, or an error that wraps it and whose text lacks the credentials.
+func (s *Set) Error(err error) error {
+	if err == nil {
+		return nil
+	}
+
+	text := err.Error()
+	if masked := s.Message(text); masked != text {
+		return &maskedError{masked, err}
+	}
+	return err
+}
+
+// maskedError keeps an error in the chain of another, with another text.
+type maskedError struct {
+	text string
+	err  error
+}
+
+// Error implements error.
+func (e *maskedError) Error() string { return e.text }
+
+// Unwrap returns the error.
+func (e *maskedError) Unwrap() error { return e.err }
+
 type contextKey struct{}
 
 // NewContext returns a context for requests to the server of s. A client that adds a credential to

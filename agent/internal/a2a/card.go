@@ -109,47 +109,49 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 		}
 	}
 	var w wireCard
-	if err := json.Unmarshal(o.Credentials.Bytes(raw), &w); err != nil || w.Name == "" {
+	if err := json.Unmarshal(raw, &w); err != nil || w.Name == "" {
 		return nil, refuseCard("card_invalid", "Invalid A2A agent card: the response must be a JSON object with a name field.")
 	}
 	for _, extension := range w.Capabilities.Extensions {
 		if extension.Required {
-			return nil, refuseCard("card_unsupported", "The remote A2A agent requires the unsupported extension %.200q.", extension.URI)
+			return nil, refuseCard("card_unsupported", "The remote A2A agent requires the unsupported extension %.200q.",
+				o.Credentials.Message(extension.URI))
 		}
 	}
 	chosen, err := o.choose(w.endpoints())
 	if err != nil {
 		return nil, err
 	}
-	c := &Card{
-		Name: truncate.Text(w.Name, maxName), Description: truncate.Text(w.Description, maxText), Version: truncate.Text(w.Version, maxName),
-		URL: chosen.URL, Binding: chosen.ProtocolBinding, ProtocolVersion: chosen.ProtocolVersion, Tenant: chosen.Tenant,
-	}
-	if strings.Contains(c.URL, mask.Asterisks) {
-		c.URL = o.restoreURL(raw, c.URL)
-	}
 
-	for _, skill := range w.Skills[:min(len(w.Skills), maxSkills)] {
-		c.Skills = append(c.Skills, truncate.Text(strings.TrimSuffix(skill.Name+": "+skill.Description, ": "), maxSkill))
-		w.DefaultInputModes = append(w.DefaultInputModes, skill.InputModes...)
-	}
-	c.InputModes = mediaTypes(w.DefaultInputModes)
-	return c, nil
-}
-
-// restoreURL returns the interface's URL as a card has it, if the only credentials in it are those of
-// o.URL's query. The agent needs them there, and the tool shows them anyway.
-func (o *Options) restoreURL(raw []byte, masked string) string {
-	var w wireCard
-	_ = json.Unmarshal(raw, &w) // its masked form has been decoded
-
-	ofQuery := mask.ForServer(o.URL, nil)
-	for _, e := range w.endpoints() {
-		if ofQuery.Text(e.URL) == masked {
-			return e.URL
+	// Earlier releases pinned cards with the credentials that they quote.
+	if o.Pinned != nil {
+		if unmasked := w.card(chosen, nil); len(unmasked.Changes(o.Pinned)) == 0 {
+			return unmasked, nil
 		}
 	}
-	return masked
+	return w.card(chosen, o.Credentials), nil
+}
+
+// card returns what is used of w, without the credentials. The interface stays as it is, because
+// messages must go there.
+func (w *wireCard) card(chosen *endpoint, credentials *mask.Set) *Card {
+	kept := func(text string, limit int) string { return truncate.Text(credentials.Text(text), limit) }
+	c := &Card{
+		Name: kept(w.Name, maxName), Description: kept(w.Description, maxText), Version: kept(w.Version, maxName),
+		URL: chosen.URL, Binding: chosen.ProtocolBinding, ProtocolVersion: chosen.ProtocolVersion, Tenant: chosen.Tenant,
+	}
+
+	modes := slices.Clone(w.DefaultInputModes)
+	for _, skill := range w.Skills[:min(len(w.Skills), maxSkills)] {
+		c.Skills = append(c.Skills, kept(strings.TrimSuffix(skill.Name+": "+skill.Description, ": "), maxSkill))
+		modes = append(modes, skill.InputModes...)
+	}
+
+	for i, mode := range modes {
+		modes[i] = credentials.Text(mode)
+	}
+	c.InputModes = mediaTypes(modes)
+	return c
 }
 
 // maxModes limits Card.InputModes.
@@ -211,16 +213,17 @@ func (o *Options) choose(endpoints []endpoint) (*endpoint, error) {
 }
 
 func (o *Options) errOtherHost(verb string, target *url.URL) error {
+	origin := o.Credentials.Text(target.Scheme + "://" + target.Host)
 	if o.OAuth {
 		return refuseCard("card_other_host",
 			"The A2A agent card %s %.200q, but OAuth tokens go only to the host of config.url. Use a URL on that host.",
-			verb, target.Scheme+"://"+target.Host)
+			verb, origin)
 	}
 
 	return refuseCard("card_other_host",
 		"The A2A agent card %s %.200q, which this tool is not allowed to call. If you trust the host, add it to "+
 			"config.allowed_hosts (--allow-host). The host must use https if config.url does.",
-		verb, target.Scheme+"://"+target.Host)
+		verb, origin)
 }
 
 // allows reports whether requests, and so the credentials, may go to target.

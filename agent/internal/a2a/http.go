@@ -47,6 +47,8 @@ type Options struct {
 	Headers map[string]string
 	// Credentials are masked in all that the agent sends. It may be nil.
 	Credentials *mask.Set
+	// Pinned, if set, is the stored card. A card that equals it as the agent sends it isn't masked.
+	Pinned *Card
 	// Hosts are those beside URL's that the card may name, each as host or host:port.
 	Hosts []string
 	// Keys, if there are any, are those of which one must have signed the card.
@@ -93,7 +95,7 @@ func (o *Options) do(request *http.Request, limit int64) (*http.Response, []byte
 		return response, body, nil
 	case !isCoded:
 		coded = fault.New(fault.Unavailable, "%.200s could not be reached%s.", host, safehttp.CertificateTrouble(err)).
-			With("service", host).Because(err)
+			With("service", host).Because(o.Credentials.Error(err))
 	}
 	if sent.Unsent() {
 		return nil, nil, fmt.Errorf("%w: %w", ErrUnsent, coded)
