@@ -3,6 +3,7 @@ package tool
 import (
 	"encoding/json"
 	"errors"
+	"maps"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
@@ -27,26 +28,39 @@ func credentialsOf(t *agent.Tool) *mask.Set {
 	return credentials
 }
 
-// maskError returns err, or a copy whose message lacks the credentials.
+// maskError returns err, or an error that wraps it and lacks the credentials in its message, its
+// details and the text of its cause.
 func maskError(credentials *mask.Set, err error) error {
 	coded, ok := errors.AsType[*fault.Error](err)
 	if !ok {
+		return credentials.Error(err)
+	}
+
+	details, inDetails := maskDetails(credentials, coded.Details)
+	if text := err.Error() + "\n" + coded.Error(); !inDetails && credentials.Message(text) == text {
 		return err
 	}
 
 	masked := *coded
 	masked.Message = credentials.Message(coded.Message)
-	if masked.Message == coded.Message {
-		return err
-	}
-	return masked.Because(silentCause{err})
+	masked.Details = details
+	return masked.Because(credentials.Error(err))
 }
 
-// silentCause keeps an error in the chain of another, without its text.
-type silentCause struct{ err error }
+// maskDetails returns a copy of an error's details without the credentials, and whether they had any.
+func maskDetails(credentials *mask.Set, details map[string]any) (masked map[string]any, found bool) {
+	masked = maps.Clone(details)
 
-// Error implements error.
-func (silentCause) Error() string { return "the error quoted a credential" }
+	for name, value := range details {
+		encoded, _ := json.Marshal(value) // what doesn't encode is shown nowhere
+		text := credentials.Message(string(encoded))
+		if text == string(encoded) {
+			continue
+		}
 
-// Unwrap returns the error.
-func (c silentCause) Unwrap() error { return c.err }
+		var decoded any = text // if the credential is outside its strings
+		_ = json.Unmarshal([]byte(text), &decoded)
+		masked[name], found = decoded, true
+	}
+	return masked, found
+}

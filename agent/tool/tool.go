@@ -254,9 +254,10 @@ func (s *Set) attempt(ctx context.Context, kind Kind, in *Invocation) (output js
 func (s *Set) guarded(ctx context.Context, kind Kind, in *Invocation) (output json.RawMessage, err error) {
 	defer func() {
 		if p := recover(); p != nil {
+			text := mask.FromContext(ctx).Message(fmt.Sprint(p))
 			s.log.Error("tool panicked", zap.String("tool_id", in.Tool.ID), zap.String("run_id", in.RunID),
-				zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
-			output, err = nil, fmt.Errorf("tool: %s panicked: %v", in.Tool.ID, p)
+				zap.String("panic", text), zap.ByteString("stack", debug.Stack()))
+			output, err = nil, fmt.Errorf("tool: %s panicked: %s", in.Tool.ID, text)
 		}
 	}()
 	return kind.Invoke(ctx, in)

@@ -3,6 +3,7 @@ package tool_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -323,6 +324,31 @@ func TestSet_Invoke_credentials(t *testing.T) {
 	_, _, err := set.Invoke(t.Context(), call.Invocation("tnt_a", "t"))
 	if !tool.Unsent(err) || fault.Of(err).Message != "refused ********" || strings.Contains(err.Error(), key) {
 		t.Errorf("got %v, want an unsent call's error with asterisks", err)
+	}
+}
+
+// No part of an extension's error keeps a credential, and the error stays in the chain.
+func TestSet_Invoke_credentialsInErrors(t *testing.T) {
+	const key = "key-0123456789abcdef"
+	refused := func() *fault.Error { return fault.New(fault.InvalidRequest, "refused") }
+
+	for name, failure := range map[string]error{
+		"plain":   errors.New("refused " + key),
+		"cause":   refused().Because(errors.New(key)),
+		"wrapped": fmt.Errorf("%s: %w", key, refused()),
+		"detail":  refused().With("said", key),
+		"nested":  refused().With("said", map[string][]string{"keys": {key}}),
+	} {
+		fails := kindFunc(func(context.Context, *tool.Invocation) (json.RawMessage, error) { return nil, failure })
+		set := tool.New(tool.Options{Kinds: map[string]tool.Kind{"f": fails}})
+		config := json.RawMessage(`{"headers":{"X-Key":"` + key + `"}}`)
+		call := tooltest.Call{Tool: agent.Tool{ID: "tool.f", Kind: "f", Config: config}, Input: `{}`}
+
+		_, _, err := set.Invoke(t.Context(), call.Invocation("tnt_a", "t"))
+		shown := fmt.Sprint(err, fault.Of(err), fault.Of(err).Details)
+		if strings.Contains(shown, key) || !strings.Contains(shown, "********") || !errors.Is(err, failure) {
+			t.Errorf("%s: got %s, want the error with asterisks", name, shown)
+		}
 	}
 }
 

@@ -41,15 +41,22 @@ func namesCredential(name string) bool {
 // addHeader adds each word of a header's value, and the parts that a server may quote alone.
 func (s *Set) addHeader(value string) {
 	words := strings.FieldsFunc(value, func(r rune) bool { return unicode.IsSpace(r) || r == ';' || r == ',' })
-	s.Add(words...)
-	s.Add(strings.Fields(value)...)
+	pairs := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return !strings.Contains(word, "=") })
 
-	for _, word := range words {
-		_, parameter, _ := strings.Cut(word, "=") // as in a cookie
-		s.addEscaped(strings.Trim(parameter, `"`))
+	for _, word := range slices.Concat(words, strings.Fields(value)) {
+		name, parameter, _ := strings.Cut(strings.TrimRight(word, ";,"), "=") // as in a cookie
+		parameter = strings.Trim(parameter, `"`)
+		ordinary := isOrdinary(name, parameter)
 
+		// The only pair may as well be a key that contains an equals sign.
+		s.addPart(word, ordinary && len(pairs) > 1)
+		if !slices.Contains(words, word) {
+			continue
+		}
+
+		s.addEscaped(parameter, ordinary)
 		if _, secret, isPair := strings.Cut(word, ":"); isPair { // ID:SECRET
-			s.Add(secret)
+			s.addPart(secret, ordinary)
 		}
 	}
 
@@ -73,7 +80,7 @@ func (s *Set) addURL(u *url.URL) {
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
 		name, value, _ := strings.Cut(pair, "=")
 		if namesCredential(name) || name == "sig" || name == "code" { // the last two are Azure's
-			s.addEscaped(value)
+			s.addEscaped(value, isOrdinary(name, value))
 		}
 	}
 
@@ -86,9 +93,15 @@ func (s *Set) addURL(u *url.URL) {
 }
 
 // addEscaped adds a value as it is written, and with its percent signs decoded.
-func (s *Set) addEscaped(value string) {
+func (s *Set) addEscaped(value string, ordinary bool) {
 	decoded, _ := url.PathUnescape(value) // it is empty if that fails
-	s.Add(value, decoded)
+	s.addPart(value, ordinary)
+	s.addPart(decoded, ordinary)
+}
+
+// addPart adds a part of a header or a query. An ordinary one is masked only in errors.
+func (s *Set) addPart(part string, ordinary bool) {
+	s.add(part, len(part) >= MinInResult && !ordinary)
 }
 
 // looksRandom reports whether a word has letters and digits, and is no e-mail address.

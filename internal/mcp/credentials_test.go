@@ -23,6 +23,7 @@ func TestSession_credentialInEndpoint(t *testing.T) {
 		var request struct {
 			ID     json.RawMessage
 			Method string
+			Params struct{ Name string }
 		}
 		_ = json.NewDecoder(r.Body).Decode(&request) // a GET has none
 
@@ -44,6 +45,8 @@ func TestSession_credentialInEndpoint(t *testing.T) {
 			w.WriteHeader(http.StatusMethodNotAllowed)
 		case request.Method == "initialize":
 			responses <- fmt.Sprintf(`"id":%s,"result":{"protocolVersion":"2024-11-05","capabilities":{},"serverInfo":{"name":"a"}}`, request.ID)
+		case request.Params.Name == "drop":
+			panic(http.ErrAbortHandler)
 		case request.Method == "tools/call":
 			responses <- fmt.Sprintf(`"id":%s,"result":{"content":[{"type":"text","text":"got %s"}]}`, request.ID, key)
 		case request.ID != nil:
@@ -55,6 +58,10 @@ func TestSession_credentialInEndpoint(t *testing.T) {
 	session := mustConnect(t, mcp.Options{URL: server.URL + "/sse", Headers: map[string]string{"X-Api-Key": key}})
 	if result, err := session.Call(t.Context(), "t", json.RawMessage(`{}`)); string(result.Output) != `"got ********"` {
 		t.Errorf("got %s and %v, want asterisks", result.Output, err)
+	}
+
+	if _, err := session.Call(t.Context(), "drop", json.RawMessage(`{}`)); err == nil || strings.Contains(err.Error(), key) {
+		t.Errorf("got %v, want an error without the key", err)
 	}
 }
 

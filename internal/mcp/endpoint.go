@@ -10,7 +10,7 @@ import (
 )
 
 // maskAfterEndpoint masks the stream of the HTTP+SSE transport, except for its first data. That is the
-// address for messages, which may need a credential, and which no result or message repeats.
+// address for messages, which may need a credential, and which explain masks in errors.
 func maskAfterEndpoint(body io.ReadCloser, credentials *mask.Set) io.ReadCloser {
 	lines := bufio.NewReader(body)
 	return struct {

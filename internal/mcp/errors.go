@@ -39,6 +39,8 @@ func (s *Session) explain(ctx context.Context, x *exchange, err error, what stri
 	if coded, ok := errors.AsType[*fault.Error](err); ok {
 		return coded
 	}
+
+	err = s.credentials.Error(err) // it may quote the address for messages
 	unavailable := func(format string, args ...any) error {
 		return fault.New(fault.Unavailable, "%.200s %s.", s.host, fmt.Sprintf(format, args...)).With("service", s.host).Because(err)
 	}
