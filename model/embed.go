@@ -80,7 +80,7 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 		tokens, _ := g.o.Meter.CountTexts(m.Backend, m.Model, c.req.Texts)
 		return Usage{InputTokens: tokens, TotalTokens: tokens}, nil
 	}
-	q, err := g.query(ctx, caller, OpEmbed, c.req.ModelRef)
+	q, _, err := g.query(ctx, caller, OpEmbed, c.req.ModelRef)
 	if err != nil {
 		return c, err
 	}

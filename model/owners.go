@@ -49,15 +49,26 @@ func (l *listing) automatic(tenantID string) []Backend {
 	return append(own, shared...)
 }
 
-// getsOwnCanary reports whether a call is in the share of a canary at one of its tenant's backends.
-func (l *listing) getsOwnCanary(q RouteQuery) bool {
-	if q.Canary == nil || q.CanaryBucket > q.Canary.Percent {
-		return false
+// mixesOwners reports whether a call's candidates have a model at another tenant's backend, and one at
+// its own tenant's that can take the call.
+func (c *chatCall) mixesOwners(l *listing) bool {
+	var own []Info
+	foreign := false
+
+	for _, m := range c.decision.Candidates {
+		switch e := l.byName[m.Backend]; {
+		case e == nil:
+		case e.ownedBy(c.caller.Tenant.ID):
+			own = append(own, m)
+		case len(e.Tenants) > 0:
+			foreign = true
+		}
 	}
 
-	name, _, _ := strings.Cut(q.Canary.Model, "/")
-	e := l.byName[name]
-	return e != nil && e.ownedBy(q.Tenant.ID) && q.Tenant.MayUseBackend(name)
+	return foreign && slices.ContainsFunc(own, func(m Info) bool {
+		_, err := c.bound(m)
+		return err == nil
+	})
 }
 
 // backendsFor returns the backends that may answer a tenant's call of ref.

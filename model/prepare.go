@@ -69,16 +69,22 @@ func (g *Gateway) newCall(ctx context.Context, caller Caller, req *ChatRequest, 
 }
 
 func (c *chatCall) route(ctx context.Context, explain bool) error {
-	q, err := c.g.query(ctx, c.caller, OpChat, c.req.ModelRef)
+	q, l, err := c.g.query(ctx, c.caller, OpChat, c.req.ModelRef)
 	if err != nil {
 		return err
 	}
 	q.Explain, q.Requirements, q.Inputs = explain, c.req.Requirements, c.req.inputs()
 	q.Paused = c.g.paused(c.sizeAt)
-	c.decision, err = c.decideWithTools(q, func(m Info) (Usage, error) {
+	bound := func(m Info) (Usage, error) {
 		most, err := c.bound(m)
 		return most.most(), err
-	})
+	}
+
+	c.decision, err = c.decideWithTools(q, bound)
+	if err == nil && q.Canary != nil && c.mixesOwners(l) { // an own canary must not fall back to another tenant's backend
+		q.Backends = l.automatic(c.caller.Tenant.ID)
+		c.decision, err = c.decideWithTools(q, bound)
+	}
 
 	if fault.Is(err, fault.NotFound) && c.g.catalog.mayHide(c.req.ModelRef, c.caller.Tenant.Entitlements.ModelBackendsAllowed) {
 		return sending.MarkUnreachable(err)
@@ -86,10 +92,10 @@ func (c *chatCall) route(ctx context.Context, explain bool) error {
 	return err
 }
 
-func (g *Gateway) query(ctx context.Context, caller Caller, op, ref string) (RouteQuery, error) {
+func (g *Gateway) query(ctx context.Context, caller Caller, op, ref string) (RouteQuery, *listing, error) {
 	l, err := g.catalog.listFor(ctx, ref, caller.Tenant.Entitlements.ModelBackendsAllowed)
 	if err != nil {
-		return RouteQuery{}, explainEnd(ctx, ctx, err)
+		return RouteQuery{}, nil, explainEnd(ctx, ctx, err)
 	}
 	q := RouteQuery{ModelRef: ref, Operation: op, Tenant: caller.Tenant, Backends: l.backendsFor(caller.Tenant, ref), Tiers: l.tiers}
 	q.Sale = saleOf(&caller)
@@ -97,10 +103,7 @@ func (g *Gateway) query(ctx context.Context, caller Caller, op, ref string) (Rou
 	if canary := l.canary(ref); canary != nil && op == OpChat {
 		q.Canary, q.CanaryBucket = canary, canary.bucket(caller)
 	}
-	if l.getsOwnCanary(q) { // which must not fall back to another tenant's backend
-		q.Backends = l.automatic(caller.Tenant.ID)
-	}
-	return q, nil
+	return q, l, nil
 }
 
 func (g *Gateway) decide(q RouteQuery, bound func(Info) (Usage, error)) (Decision, error) {

@@ -45,6 +45,8 @@ func TestBackends_OfTenants(t *testing.T) {
 	answers(b, "tier:balanced", "two")
 	cli("other tenants' prompts", "models", "tier", "premium", atOne)
 	answers(b, "tier:premium", "one")
+	cli("", "models", "tier", "premium", atOne, "--canary", "two/mistral-embed", "--percent", "100")
+	answers(b, "tier:premium", "one") // its own canary can't chat, so it isn't tried
 	cli("", "models", "tier", "premium", atOne, "--canary", atTwo, "--percent", "100")
 	answers(b, "tier:premium", "two")
 	key := two.Key
