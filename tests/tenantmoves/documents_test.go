@@ -98,7 +98,29 @@ func TestImport_EditedDocuments(t *testing.T) {
 
 	n.run(t, 0, "memory", "unload", "kb", "--yes-really")
 	n.load(t, map[string]string{"prices.csv": priceList(3, 50)}, "--metadata", "year=next")
-	n.importFrom(t, dir, 0, "--only", "memory/kb").says("prices.csv is added beside a file of that name")
+	exported["prices.csv"] = n.versions(t)["prices.csv"]
+	for _, flag := range []string{"--overwrite=false", "--overwrite"} {
+		n.importFrom(t, dir, 0, "--only", "memory/kb", flag).says("prices.csv"+kept, "other metadata").omits("what differs in")
+		wantEqual(t, "the files after a load with other metadata", n.versions(t), exported)
+	}
+}
+
+// Passages that may be outdated are announced before they are written, so an interruption can't lose the warning.
+func TestImport_PartialDocument(t *testing.T) {
+	t.Parallel()
+	n := sharedSite(t).newTenant(t)
+	const terms = "# Terms\n\n## Payment\n\nPay within 30 days.\n"
+	n.load(t, map[string]string{"terms.md": terms + "\n## Discount\n\nTen percent.\n"})
+	dir := n.export(t)
+	n.load(t, map[string]string{"terms.md": terms})
+
+	n.through(t, func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodPut {
+			http.Error(w, "interrupted", http.StatusForbidden)
+		}
+		return r.Method == http.MethodPut
+	})
+	n.importFrom(t, dir, 4, "--only", "memory/kb").says("warning: memory/kb: terms.md lacks passages", "may be outdated")
 }
 
 // A file that somebody loads while it is imported is named.

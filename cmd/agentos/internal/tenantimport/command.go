@@ -23,7 +23,8 @@ func Command(a *cli.App) *cobra.Command {
 "agentos tenants export" has written, with a key of TENANT's administrator. Nothing is deleted, and only --overwrite
 replaces a record. New schedules and triggers are paused. If the command stops, run it again to resume.
 
-A loaded document is compared as a whole, so the passages of two versions are never mixed.
+A loaded document is compared as a whole. If the tenant's version has new or changed passages, nothing is added to it. If
+it only lacks passages, it gets them back, with a warning, because they may be outdated.
 
 The private memory of users and partners is imported only with --all, or if you name its namespace. Customers' memory is
 never imported. The secrets of tools come from the environment variables that "agentos export" names; --dry-run lists

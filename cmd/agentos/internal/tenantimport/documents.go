@@ -29,6 +29,9 @@ const (
 	// key that the export lacks. An import deletes nothing, so it can't replace the latter.
 	documentChanged  documentState = "changed"
 	documentExtended documentState = "extended"
+	// documentReloaded is missing or partial, and the tenant has a file of its name from a load with
+	// other metadata, which the export lacks.
+	documentReloaded documentState = "reloaded"
 )
 
 // document is a file whose passages are in the export.
@@ -41,8 +44,6 @@ type document struct {
 
 	// passages has the hashes of their contents, by the hashes of their keys.
 	passages map[uint64]uint64
-	// namesake says that a newer load with other metadata has a file of this name.
-	namesake bool
 }
 
 // documents are the exported files of a namespace, by docload.FileKey.
@@ -178,9 +179,13 @@ func (j *job) decideDocuments(ctx context.Context) error {
 
 		for _, file := range ns.documents.files {
 			file.State = stored[file].state(len(file.passages))
+			lacksPassages := file.State == documentMissing || file.State == documentPartial
+			if lacksPassages && others[file.Source] {
+				file.State = documentReloaded
+			}
+
 			staysChanged := file.State == documentChanged && !j.Overwrite
-			file.Kept = staysChanged || file.State == documentExtended
-			file.namesake = file.State == documentMissing && others[file.Source]
+			file.Kept = staysChanged || file.State == documentExtended || file.State == documentReloaded
 
 			if file.State != documentEqual {
 				j.documents = append(j.documents, file)
@@ -224,23 +229,29 @@ func (d *document) String() string {
 	return selector{kindMemory, d.Namespace}.String() + ": " + cli.Escape(d.Source)
 }
 
-// sayDocuments names each file that differs, and says which version the tenant has afterwards.
+// sayDocuments names each file that differs, and says which version the tenant has afterwards. It
+// precedes the writes, because a repeated import finds the written files equal.
 func (j *job) sayDocuments() {
 	for _, file := range j.documents {
 		switch {
 		case file.State == documentExtended:
-			j.a.Say("warning: %s differs, and the tenant's version is kept; it has passages that the export lacks, so "+
-				"even --overwrite replaces it only after agentos memory unload, or a load with --prune, has removed it", file)
+			j.a.Say("warning: %s differs, and the tenant's version is kept, even with --overwrite, because it has passages "+
+				"that the export lacks; %s", file, howToRemove)
+		case file.State == documentReloaded:
+			j.a.Say("warning: %s differs, and the tenant's version is kept, even with --overwrite, because it was loaded "+
+				"with other metadata; %s", file, howToRemove)
 		case file.Kept:
 			j.a.Say("warning: %s differs, and the tenant's version is kept; --overwrite replaces it", file)
 		case file.State == documentChanged:
 			j.a.Say("%s differs, and is replaced by the export's version", file)
 		case file.State == documentPartial:
-			j.a.Say("%s lacks passages, and is completed to the export's version", file)
-		case file.namesake:
-			j.a.Say("warning: %s is added beside a file of that name that was loaded with other metadata", file)
+			j.a.Say("warning: %s lacks passages, and gets them from the export; unless this resumes an import, they may be "+
+				"outdated, so load the current file again with agentos memory load", file)
 		case j.DryRun:
 			j.a.Say("%s is missing, and is added", file)
 		}
 	}
 }
+
+const howToRemove = "to import the export's version, first repeat the file's load without it and with --prune, " +
+	"or remove that whole load with agentos memory unload"

@@ -35,6 +35,8 @@ func (j *job) run(ctx context.Context) error {
 		return err
 	}
 
+	j.sayDocuments()
+
 	err := j.write(ctx)
 	if err == nil {
 		err = j.warnOfConcurrentLoads(ctx)

@@ -159,7 +159,6 @@ func (j *job) printSummary(ctx context.Context) error {
 		}
 	}, "kind", "created", "replaced", "equal", "differs", "skipped")
 
-	j.sayDocuments()
 	j.sayOmitted(s.Records)
 	if !j.DryRun {
 		j.sayHowToResume(s.ToResume)
