@@ -98,6 +98,19 @@ func TestSchemas(t *testing.T) {
 	}
 }
 
+// An input schema keeps the references for which an output schema is omitted.
+func TestSchemas_inputReferences(t *testing.T) {
+	t.Parallel()
+	for _, schema := range []string{
+		`{"$ref":"#/definitions/ns/Foo","definitions":{"ns":{"Foo":{"type":"integer"}}}}`,
+		`{"$ref":"#/$defs/a%2Fb","$defs":{"a":{"b":{"type":"integer"}},"a/b":{"type":"integer"}}}`,
+	} {
+		if got := toolWith(t, schema).InputSchema; !fits(t, got, `{"value":1}`) || fits(t, got, `{"value":"x"}`) {
+			t.Errorf("%s became %s", schema, got)
+		}
+	}
+}
+
 // Whatever schema a partner sends, the list has the form that clients insist on.
 func FuzzSchemas(f *testing.F) {
 	for _, schema := range []string{`true`, `false`, `null`, `[]`, `{"properties":{"a": true}}`, `{"$ref":7,"items":[[]],"$defs":1}`} {

@@ -63,7 +63,7 @@ func inputSchema(raw json.RawMessage) json.RawMessage {
 	}
 	s := parseSchema(raw)
 	if s.wrapsInput() {
-		return wrapped((&embedding{at: "/properties/value"}).rewrite(raw))
+		return wrapped((&embedding{at: "/properties/value", input: true}).rewrite(raw))
 	}
 	properties := parseSchema(s["properties"]) // some vendors insist on the keyword
 	for name, property := range properties {
@@ -99,6 +99,8 @@ func outputSchema(raw json.RawMessage) json.RawMessage {
 type embedding struct {
 	at    string // the JSON pointer of that place
 	depth int    // of the subschema that is being rewritten; 1 for the root
+	// input is set for an input schema. It is never omitted, so all its references must stay intact.
+	input bool
 	// unportable is set if the schema has something that a validator for draft 7 with the regular
 	// expressions of ECMAScript rejects or reads otherwise. Clients use such a validator, and fail to
 	// list any tool if one schema doesn't compile.
@@ -106,7 +108,8 @@ type embedding struct {
 }
 
 // rewrite returns a schema or a list of schemas with adjusted references. It drops "format", which
-// the node doesn't enforce and clients do, and unknown keywords, to which a client may give a meaning.
+// the node doesn't enforce and clients do. An output schema also loses unknown keywords, to which a
+// client may give a meaning.
 func (e *embedding) rewrite(raw json.RawMessage) json.RawMessage {
 	var list []json.RawMessage
 	if len(raw) > 0 && raw[0] == '[' && json.Unmarshal(raw, &list) == nil {
@@ -131,11 +134,10 @@ func (e *embedding) rewrite(raw json.RawMessage) json.RawMessage {
 		case "enum":
 			e.unportable = e.unportable || string(encode(value)) == "[]"
 		case "$ref":
-			if !portableRef.MatchString(text) || strings.Contains(strings.ToUpper(text), "%2F") {
-				e.unportable = true
-				continue
+			e.unportable = e.unportable || !portableRef.MatchString(text) || strings.Contains(strings.ToUpper(text), "%2F")
+			if text == "#" || strings.HasPrefix(text, "#/") {
+				s[keyword] = encode("#" + e.at + text[1:])
 			}
-			s[keyword] = encode("#" + e.at + text[1:])
 		case "pattern":
 			e.unportable = e.unportable || !isPortablePattern(text)
 		case "id", "nullable", "$async", "$anchor", "$dynamicRef", "$recursiveRef", "minContains":
@@ -152,7 +154,7 @@ func (e *embedding) rewrite(raw json.RawMessage) json.RawMessage {
 			}
 			s[keyword] = encode(members)
 		default:
-			if !slices.Contains(plainKeywords, keyword) {
+			if !e.input && !slices.Contains(plainKeywords, keyword) {
 				delete(s, keyword)
 			}
 		}
