@@ -19,6 +19,8 @@ var (
 	htmlTag    = regexp.MustCompile(`<[^<>]*>|&nbsp;|\\[nt]`)
 	// shortDecimal matches a full stop between two groups of digits, one of which has a single digit.
 	shortDecimal = regexp.MustCompile(`(^|\D)\d\.\d|\d\.\d(\D|$)`)
+	// brazilianMobile matches a number whose leading nine is set off like that, as in (11) 9.8765-4321.
+	brazilianMobile = regexp.MustCompile(`^(\(?0?\d\d\)?[ .-]?)?9\.\d{4}[ .-]?\d{4}$`)
 )
 
 // figureAfterLabel reports whether the digits from i to end follow an ambiguous label without a colon,
@@ -38,7 +40,7 @@ func (w *window) figureAfterLabel(i, end int) bool {
 	text := w.buf[i:end]
 	direct := trimPunctuation(between) == ""
 	tooShort := direct && countDigits(text) < minUnannounced
-	return tooShort || shortDecimal.MatchString(text)
+	return tooShort || shortDecimal.MatchString(text) && !brazilianMobile.MatchString(text)
 }
 
 func countDigits(text string) (n int) {
@@ -81,12 +83,27 @@ func (w *window) withoutPercentage(i, n int) verdict {
 		return verdict{n: n}
 	}
 
+	// A whole number may as well be the last group, if it is long or a space precedes the sign.
+	bracketed := strings.Contains(value, "(")
+	whole := !bracketed && !strings.Contains(value, ".")
+	attached := strings.HasPrefix(after, "%") || strings.HasPrefix(after, "％")
+	mayBeGroup := whole && (!attached || fourDigits.MatchString(value))
+	if mayBeGroup && countDigits(w.buf[i:end]) >= minUnannounced {
+		return verdict{n: n}
+	}
+
 	number := strings.TrimRight(w.buf[i:end-len(value)], " -./(")
-	if countDigits(number) < minUnannounced || figures.MatchString(number) {
+	least := minLabelled
+	if bracketed || onlyDigits(number) { // rather a count with its share
+		least = minUnannounced
+	}
+	if countDigits(number) < least || figures.MatchString(number) {
 		return none
 	}
 	return verdict{n: len(number)}
 }
+
+var fourDigits = regexp.MustCompile(`\d{4}`)
 
 // figures matches a text that ends with a decimal number, after a space or as a whole.
 var figures = regexp.MustCompile(`(^|\pZ)\d+\.\d\d?$`)

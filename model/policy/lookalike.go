@@ -192,8 +192,9 @@ var (
 	dateOrDecimal = regexp.MustCompile(`^((19|20)\d\d[-./][01]?\d[-./][0-3]?\d|[0-3]?\d[-./][0-3]?\d[-./](19|20)\d\d)( |$)|` +
 		`^((19|20)\d\d ?[-–/] ?(19|20)\d\d|\d\d?/\d\d?/\d\d|\d+\.\d\d[-–]\d+\.\d\d|\+?\d+\.\d+|\d{1,3}(\pZ\d{3})+\.\d\d)$`)
 	// amountForm matches a number with groups of thousands, or a range. unitAfter matches what makes it an amount.
+	// Other percentages than those with a decimal comma are left to withoutPercentage.
 	amountForm = regexp.MustCompile(`^[1-9]\d{0,2}([\pZ.]\d{3})+$|^[1-9]\d* ?[-–] ?\d+$`)
-	unitAfter  = regexp.MustCompile(`^(,\d\d)?\pZ?([\p{Sc}%円元]|zł|Kč|(?i:` + strings.Join(units, "|") +
+	unitAfter  = regexp.MustCompile(`^,\d\d\pZ?%|^(,\d\d)?\pZ?([\p{Sc}円元]|zł|Kč|(?i:` + strings.Join(units, "|") +
 		`|aud|brl|cad|chf|cny|czk|dkk|dollars|euros?|gbp|huf|inr|jpy|kr|nok|pln|sek|units|users|visits)\b)`)
 )
 

@@ -241,6 +241,10 @@ func TestRules_Neighbours(t *testing.T) {
 			"Mobile: «6.12.34.56.78»", "**Cell (work):** «84 23 30»", `{"cell":"«6.12.34.56.78»"}`, `{"mobile":["a","«84 23 30»"]}`,
 			"my mobile is «84 23 30»", "Mobile no. «6.12.34.56.78»", "Phone «84 23 30»", "cell «612 3456»",
 			"Phone: «612 345 678» 50% off", "?phone=«612-345-678»%20now", "Phone: «612 34 56 78»,50%",
+			"Tel: «84 23 30» 50% off", "Phone: «555-1234» % office", "Phone: «612 34 56 78» % office", "Phone: «555 1234»% office",
+			"Cel. «(11) 9.8765-4321»", "Cel «11 9.8765.4321»", "cel «9.8765-4321»", "Mobile 119.0.6099.1441", "Telefon 1200 30 %",
+			"White blood cell: «4.5-11.0» x10^9/L", "Phone: «612 345 678» % office", "?phone=«555-1234»%20now", "Phone 100-120 %",
+			"Phone 12 345 %", "Telefon 12 345,50 %",
 
 			// Extensions.
 			"Call me at «(415) 555-0100»x123", "«415-555-0100»x123", "Desk: «+1-415-555-0100»x123", "«+44 20 7946 0958»x12",
