@@ -40,7 +40,8 @@ func (w *window) figureAfterLabel(i, end int) bool {
 	text := w.buf[i:end]
 	direct := trimPunctuation(between) == ""
 	tooShort := direct && countDigits(text) < minUnannounced
-	return tooShort || shortDecimal.MatchString(text) && !brazilianMobile.MatchString(text)
+	decimal := shortDecimal.MatchString(text) && !brazilianMobile.MatchString(text)
+	return tooShort || decimal
 }
 
 func countDigits(text string) (n int) {
