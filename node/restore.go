@@ -70,6 +70,9 @@ func (n *Node) renewed(ctx context.Context) error {
 		if _, _, err := n.w.commands.members.PutSecret.Do(ctx, n.w.store, "", registry.NewSecret{JoinSecret: *r.JoinSecret}); err != nil {
 			return fmt.Errorf("failed to store the join secret: %w", err)
 		}
+		if _, err := cluster.RevokeNodeSecrets(ctx, n.w.store, n.w.commands.members, by, self.StackID, r.JoinSecret.ID); err != nil {
+			return fmt.Errorf("failed to revoke the node's former join secrets: %w", err)
+		}
 	}
 	n.log.Info("cluster recreated with this node as its only member",
 		zap.String("why", r.Why), zap.String("cluster_id", r.ClusterID), zap.String("store_epoch", r.StoreEpoch))

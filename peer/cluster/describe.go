@@ -302,7 +302,7 @@ func (d *Description) addWarnings(voters int, selfDiverged bool, answers states)
 				"'agentos cluster recover' on a surviving node.")
 	case voters > 1 && alive <= voters/2+1 && alive < voters:
 		d.Warnings = append(d.Warnings, fmt.Sprintf("%d of %d voters down; another failure will stop writes. "+
-			"Restart the failed voters, or add new nodes and remove the failed voters with "+
+			"Restart the failed voters, replace their machines with 'agentos cluster add HOST', or remove them with "+
 			"'agentos cluster remove NODE --yes-really'.", voters-alive, voters))
 	case voters == 2:
 		d.Warnings = append(d.Warnings, "A cluster with two voters can't tolerate a failure: "+d.nextVoter("third"))

@@ -62,15 +62,25 @@ func (m *Membership) SetState(ctx context.Context, by tenancy.Actor, stackID str
 		if err = m.unblock(ctx, member.ServerID); err == nil && state == registry.Removed {
 			err = m.prepareRemoval(ctx, by, member)
 		}
-		if err == nil && state == registry.Removed { // first, because a node that removes itself can't write afterwards
-			err = m.revokeNodeSecrets(ctx, by.ForPlatform(), stackID, "")
-		}
 		if err != nil {
 			return nil, false, 0, err
 		}
 	}
+
+	// This comes first, because a node that removes itself can't write afterwards. A node that is no member
+	// can have a secret too: after a restore or a recovery, or if it has only fetched its files.
+	revoked := 0
+	if state == registry.Removed {
+		if revoked, err = RevokeNodeSecrets(ctx, m.o.Store, m.o.Commands, by.ForPlatform(), stackID, ""); err != nil {
+			return nil, false, 0, err
+		}
+	}
+
 	change := registry.StateChange{ID: id.New(id.Command), StackID: stackID, State: state, By: by.ForPlatform(), Request: registry.NewRequest(by, stackID, state)}
 	done, index, err := m.o.Commands.SetState.Do(ctx, m.o.Store, id.New(id.Command), change)
+	if revoked > 0 && fault.Is(err, fault.NotFound) {
+		return nil, false, 0, fault.New(fault.NotFound, "Node %s is not a member. Its join secret is now revoked.", stackID)
+	}
 	if own := m.o.Status().StackID; err != nil && state == registry.Removed && stackID == own {
 		if gone, ok := m.awaitOwnRemoval(ctx); ok {
 			return &gone, false, m.o.Status().Applied, nil

@@ -100,7 +100,7 @@ func (m *Membership) admitBySecret(ctx context.Context, correlationID string, pu
 		return nil, err
 	}
 
-	if err := m.revokeNodeSecrets(ctx, by, r.Member.StackID, s.ID); err != nil {
+	if _, err := RevokeNodeSecrets(ctx, m.o.Store, m.o.Commands, by, r.Member.StackID, s.ID); err != nil {
 		return nil, err // the node asks again
 	}
 
@@ -228,12 +228,18 @@ func (m *Membership) RevokeSecret(ctx context.Context, by tenancy.Actor, secretI
 	return index, m.explainOutdated(err)
 }
 
-// revokeNodeSecrets revokes the secrets that belong to one node, except the one with the id keep.
-// Other secrets stay valid, because several nodes may share them. The caller has just made a current read.
-func (m *Membership) revokeNodeSecrets(ctx context.Context, by tenancy.By, stackID, keep string) error {
-	all, _, err := m.Secrets(ctx, storage.Read{})
-	if err != nil {
+// RevokeNodeSecrets revokes the secrets that belong to one node, except the one with the id keep, and
+// returns their number. Other secrets stay valid, because several nodes may share them.
+func RevokeNodeSecrets(
+	ctx context.Context, store storage.Store, commands *registry.Commands, by tenancy.By, stackID, keep string,
+) (revoked int, err error) {
+	var all []registry.JoinSecret
+	err = store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(s storage.Snapshot) error {
+		all, err = registry.JoinSecrets(s)
 		return err
+	})
+	if err != nil {
+		return 0, err
 	}
 
 	for _, s := range all {
@@ -242,11 +248,13 @@ func (m *Membership) revokeNodeSecrets(ctx context.Context, by tenancy.By, stack
 			continue
 		}
 
-		if err := m.revokeSecret(ctx, by, s.ID); err != nil {
-			return err
+		args := registry.SecretRevocation{ID: s.ID, By: by}
+		if _, _, err := commands.RevokeSecret.Do(ctx, store, id.New(id.Command), args); err != nil {
+			return revoked, err
 		}
+		revoked++
 	}
-	return nil
+	return revoked, nil
 }
 
 func (m *Membership) revokeSecret(ctx context.Context, by tenancy.By, secretID string) error {

@@ -51,6 +51,8 @@ type SetupCreate struct {
 // SetupCreated is the response to a SetupCreate.
 type SetupCreated struct {
 	ExpiresAt time.Time `json:"expires_at"`
+	// Expected are the hosts of the member's tokens that have neither expired nor been superseded.
+	Expected []string `json:"expected_hosts"`
 }
 
 // SetupRequest asks for the files of a new node.
@@ -78,6 +80,8 @@ type pendingSetup struct {
 	files    []byte     // nil once the token has ended
 	ended    string     // why it has, as in "was already used"
 	secretID string     // of the latest delivery
+	// superseded says that there is a newer token for the host or the node.
+	superseded bool
 }
 
 // end makes the token invalid, unless it is already.
@@ -120,6 +124,22 @@ func (s *setups) list() []*pendingSetup {
 	return slices.Collect(maps.Values(s.byID))
 }
 
+// expected returns the hosts that are about to join. That includes those of used tokens, whose nodes may
+// not have started yet.
+func (s *setups) expected() []string {
+	var hosts []string
+	for _, p := range s.list() {
+		p.mu.Lock()
+		if !p.superseded && time.Now().Before(p.expiresAt) {
+			hosts = append(hosts, p.host)
+		}
+		p.mu.Unlock()
+	}
+
+	slices.Sort(hosts)
+	return hosts
+}
+
 // add makes a token valid, and ends the others for its host or its node.
 func (s *setups) add(added *pendingSetup) error {
 	s.adding.Lock()
@@ -132,11 +152,13 @@ func (s *setups) add(added *pendingSetup) error {
 	all := s.list()
 	var ended []*pendingSetup
 	for _, p := range all {
-		if p.host == added.host || p.stackID == added.stackID {
+		superseded := p.host == added.host || p.stackID == added.stackID
+		if superseded {
 			p.end("was superseded by a newer one")
 		}
 
 		p.mu.Lock()
+		p.superseded = p.superseded || superseded
 		if !p.valid() {
 			ended = append(ended, p)
 		}
@@ -206,7 +228,7 @@ func (m *Membership) CreateSetup(ctx context.Context, correlationID string, r Se
 	if err := m.pending.add(p); err != nil {
 		return nil, err
 	}
-	return &SetupCreated{ExpiresAt: p.expiresAt}, nil
+	return &SetupCreated{ExpiresAt: p.expiresAt, Expected: m.pending.expected()}, nil
 }
 
 func (m *Membership) auditSetup(ctx context.Context, action string, by tenancy.By, p *pendingSetup, details map[string]any) error {
@@ -246,7 +268,11 @@ func (m *Membership) deliver(ctx context.Context, p *pendingSetup, source, corre
 	defer p.mu.Unlock()
 
 	if !p.valid() {
-		return fault.New(fault.Forbidden, "The set-up token %s. Create a new one with 'agentos cluster add'.", p.ended)
+		advice := "Each machine needs its own token; create one with 'agentos cluster add'."
+		if p.superseded {
+			advice = "Use the latest one that was printed for this machine."
+		}
+		return fault.New(fault.Forbidden, "The set-up token for %s at %s %s. %s", p.stackID, p.host, p.ended, advice)
 	}
 	if err := m.callHost(ctx, p); err != nil {
 		return err

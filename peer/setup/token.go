@@ -27,7 +27,7 @@ const (
 )
 
 // ErrToken is returned for a text that is no set-up token.
-var ErrToken = errors.New("the set-up token is malformed or incomplete; it must begin with " + tokenPrefix)
+var ErrToken = errors.New("the set-up token is malformed or incomplete")
 
 // Target says whom a token is for. None of it is secret.
 type Target struct {

@@ -9494,6 +9494,7 @@ components:
       required: [expires_at, correlation_id]
       properties:
         expires_at: {type: string, format: date-time}
+        expected_hosts: {type: array, items: {type: string}, description: "The hosts of the tokens that have neither expired nor been superseded."}
         correlation_id: {type: string}
     AdminRecover:
       type: object

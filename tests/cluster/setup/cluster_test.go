@@ -109,7 +109,7 @@ func loseEach(members ...*machine) {
 
 	for _, m := range members {
 		m.kill()
-		a.want(7, "agentos status", "node "+m.name+" is")
+		a.await("agentos status >status 2>&1; test $? = 7 && grep 'node " + m.name + " is' status")
 		a.await("agentos runs create --agent agt_echo --text hello --watch") // after the election
 		a.run("agentos peerings suspend globex")
 		a.run("agentos peerings resume globex")
@@ -117,7 +117,10 @@ func loseEach(members ...*machine) {
 
 		if m == a {
 			a.want(7, "agentos status -o json", `"dependencies"`)
-			a.want(7, "agentos tenants list", "connection refused")
+			a.want(7, "agentos tenants list", "connection refused", "run agentos node context there")
+			if output := a.run("agentos debug --out debug.zip && rm debug.zip"); !strings.Contains(output, "peers.json is missing") {
+				a.t.Errorf("got %s, want an archive with nothing from another member", output)
+			}
 			a.run(fmt.Sprintf("agentos status --api-url https://127.0.0.1:%d --key-file agentos/acme/tnt_main.key "+
 				"--ca-file agentos/acme/api.crt", members[1].port), "only one node is checked")
 		}

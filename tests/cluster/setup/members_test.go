@@ -53,6 +53,39 @@ func TestMisconfiguredMember(t *testing.T) {
 	a.run("cat warning", "still admits stk_d", "agentos cluster secret delete jsc_")
 }
 
+// TestRefusedSecret_records counts what a node with a revoked secret adds to the audit log of three
+// members, between 10 and 30 seconds after its start.
+func TestRefusedSecret_records(t *testing.T) {
+	form.RequireLong(t)
+	t.Parallel()
+	a, b, c, d := newMachine(t, "a"), newMachine(t, "b"), newMachine(t, "c"), newMachine(t, "d")
+	a.setUp(createCommand(a))
+	a.add(b, "")
+	a.add(c, "")
+	a.awaitVoters(3)
+
+	d.receive(a.run("agentos cluster add " + d.host()))
+	d.run(joinCommand)
+	a.want(3, "agentos cluster remove stk_d --yes-really", "now revoked")
+
+	began := time.Now()
+	d.start()
+	end := began.Add(30 * time.Second)
+	harness.Poll(bound, time.Second, func() bool { return time.Now().After(end) })
+
+	count := func(from time.Time) int {
+		const list = "agentos audit list --tenant platform --all -o json --from %s --to %s"
+		records := a.run(fmt.Sprintf(list, from.UTC().Format(time.RFC3339Nano), end.UTC().Format(time.RFC3339Nano)))
+		return strings.Count(records, "cluster:join")
+	}
+	all, late := count(began), count(began.Add(10*time.Second))
+
+	t.Logf("%d records in 30 seconds, and %d in the last 20", all, late)
+	if all == 0 || late > 6 {
+		t.Errorf("got %d records, and %d after 10 seconds; want some, and at most 6", all, late)
+	}
+}
+
 // TestRefusedSecret checks that a refused node asks ever more seldom, and joins once its file is replaced.
 func TestRefusedSecret(t *testing.T) {
 	t.Parallel()

@@ -58,13 +58,17 @@ func TestToken_refusals(t *testing.T) {
 	a.await("agentos status")
 	b.receive(a.run(add))
 	output := a.run(add)
-	b.refuse(4, "was superseded")
+	b.refuse(4, "was superseded by a newer one. Use the latest")
 
 	text := b.receive(output)
 	if output := b.want(2, "agentos cluster join "+text); strings.Contains(output, text) {
 		t.Errorf("got %s, want an error without the token", output)
 	}
 	b.want(2, "head -c 100 token | agentos cluster join", "incomplete")
+	b.want(2, "agentos cluster join </dev/null", "no set-up token")
+	b.want(2, `cat token token | tr -d '\r\n' | agentos cluster join`, "more than one")
+	b.want(2, "tail -c 100 token | agentos cluster join", "must begin with ajn_")
+	a.want(5, "agentos cluster join < "+b.home+"/token", "already set up as the member stk_a, and the token is for stk_b")
 
 	// This machine listens elsewhere, so the token's port is closed, or belongs to another program.
 	other.write("node.yaml", "cluster_listen: "+other.clusterAddress())
@@ -254,6 +258,13 @@ func TestOwnSources(t *testing.T) {
 	b.run("cat $ETC/node.yaml", "federation_advertise: none", b.etc+"/extra/ca.pem", a.etc+"/link.pem")
 	b.run("test ! -e $ETC/link.pem && test ! -e $ETC/keys/api.pem && ! grep -r " + sealKey + " $ETC . " + a.etc + " " + a.home)
 	b.want(5, "agentos node certificate", "your own certificate")
+
+	b.run("agentos node certificate --new-ca new-ca.pem")
+	before := b.files()
+	b.want(5, "agentos node certificate --api-ca new-ca.pem", "your own certificate")
+	if !maps.Equal(before, b.files()) {
+		t.Error("got changed files after the refusal, want none")
+	}
 
 	a.await("agentos status")
 	a.kill()

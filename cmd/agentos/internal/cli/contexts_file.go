@@ -157,6 +157,12 @@ func (a *App) AddContext(c NamedContext) (current bool, err error) {
 	return err == nil && all.Current == c.Name && a.context.current, err
 }
 
+// SavedContext returns the context with this name, or an empty one.
+func (a *App) SavedContext(name string) (NamedContext, error) {
+	all, err := a.readContexts()
+	return all.Contexts[name], err
+}
+
 // RefreshContext lets change edit the saved context that has c's name and admin key file, if there is one.
 func (a *App) RefreshContext(c NamedContext, change func(*NamedContext)) error {
 	all, err := a.readContexts()

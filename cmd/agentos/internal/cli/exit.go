@@ -133,11 +133,19 @@ func (a *App) fitting(cmd *cobra.Command, hint string) string {
 			return "production nodes log to standard error; use journalctl, docker logs or kubectl logs"
 		}
 		if cmd != nil && cmd.CommandPath() == "agentos status" {
-			return "agentos up creates a local deployment; agentos cluster status shows a production cluster"
+			return "agentos up creates a local deployment; agentos cluster status shows a production cluster, " +
+				"and agentos node context on a member saves a context for it"
+		}
+		if cmd != nil && cmd.CommandPath() == "agentos cluster status" {
+			return "on a member's machine, pass --config FILE, or save a context with agentos node context; otherwise " + hint
 		}
 	case hintStatus, hintUp:
 		if a.calledContext != "" {
-			return "using context " + a.calledContext + ": check that the node is running, and see its log"
+			hint = "using context " + a.calledContext + ": check that the node is running, and see its log"
+			if named, _ := a.SavedContext(a.calledContext); named.AdminURL != "" {
+				hint += "; to administer the cluster through another member, run agentos node context there"
+			}
+			return hint
 		}
 		if a.apiURL != "" {
 			return "check that the node at --api-url or AGENTOS_API_URL is running, and see its log"

@@ -59,7 +59,8 @@ func (a *App) target(role string) (target, error) {
 
 		callsAdminURL := a.apiURL == "" && at.apiURL == named.AdminURL
 		hasPublicURL := named.APIURL != "" && !overlap(loginKeys(named.APIURL), loginKeys(named.AdminURL))
-		if err == nil && callsAdminURL && hasPublicURL {
+		needsAdminURL := a.admin || a.adminOnly
+		if err == nil && callsAdminURL && hasPublicURL && !needsAdminURL {
 			public.apiURL = named.APIURL
 			if a.fillFromContext(&public, named, saved, role, anyKey) == nil {
 				at.public = &public

@@ -91,14 +91,15 @@ func clusterChange(a *cli.App, cmd *cobra.Command, done string, change func(*cli
 }
 
 func clusterStatusCommand(a *cli.App) *cobra.Command {
-	var dir string
+	var dir, config string
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the leader, the voters and how far each member has applied the log",
 		Long: `Show the leader, the voters, how far each member has applied the log, and whether an upgrade can still
 be rolled back, as the called node sees it. This works without a leader. The exit code is 7 while there is none. With
 --data-dir, it reaches the node through its data directory, and needs neither a key nor a certificate. So does
-"sudo agentos cluster status" on a node's machine, if root has no context.`,
+"sudo agentos cluster status" on a node's machine, if root has no context. --config names the settings of a node that
+is not the package's, and AGENTOS_CONFIG does so if there is no context.`,
 		Example: "  agentos cluster status\n  agentos cluster status --data-dir data\n  agentos cluster status --org globex --output json",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -107,14 +108,20 @@ be rolled back, as the called node sees it. This works without a leader. The exi
 				return withSocket(a, cmd, dir, show)
 			}
 
+			if config != "" {
+				return install.WithNode(cmd.Context(), a, config, show)
+			}
+
 			err := a.WithConn(cli.RolePlatformAdmin, show)
 			if errors.Is(err, fleet.ErrNoDeployment) && !a.NamesCluster() && install.HasNode(a) {
-				return install.WithNode(cmd.Context(), a, show)
+				return install.WithNode(cmd.Context(), a, "", show)
 			}
 			return err
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a running node to call, instead of the deployment's")
+	cmd.Flags().StringVar(&config, "config", "", "settings of a running node on this machine, to call it without a key")
+	cmd.MarkFlagsMutuallyExclusive("data-dir", "config")
 	return cmd
 }
 

@@ -8,9 +8,11 @@ import (
 	"maps"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // Status is "agentos status" for the cluster of a context or URL. Without access to the admin
@@ -93,7 +95,7 @@ func showMembers(ctx context.Context, a *cli.App, c *cli.Conn, members []client.
 
 	t := a.NewTable("node", "status")
 	for _, m := range members {
-		status := memberStatus(ctx, a, &m)
+		status := memberStatus(ctx, a, c, &m)
 		t.Row(m.StackID, status)
 		if status != "ready" {
 			failures = append(failures, fmt.Errorf("node %s is %s", cli.Escape(m.StackID), status))
@@ -113,7 +115,7 @@ func showMembers(ctx context.Context, a *cli.App, c *cli.Conn, members []client.
 
 // memberStatus says whether a member is ready. It also asks the member itself, because gossip takes
 // seconds to notice a crash, and doesn't say whether a member is misconfigured.
-func memberStatus(ctx context.Context, a *cli.App, m *client.KnownPeer) string {
+func memberStatus(ctx context.Context, a *cli.App, c *cli.Conn, m *client.KnownPeer) string {
 	if !m.Reachable {
 		return "unreachable"
 	}
@@ -121,12 +123,30 @@ func memberStatus(ctx context.Context, a *cli.App, m *client.KnownPeer) string {
 	own, err := a.ReadinessAt(ctx, m.Endpoints.StackA)
 	deniesReadiness := own != nil && !own.Ready()
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, syscall.ECONNREFUSED) && confirmDown(ctx, a, c, m):
 		return "unreachable"
 	case deniesReadiness || !m.Ready:
 		return "not ready"
 	}
 	return "ready"
+}
+
+// gossipPatience is how long the members may take to notice a crash.
+const gossipPatience = 20 * time.Second
+
+// confirmDown reports whether the cluster, too, loses a member that has refused this machine's connection.
+// The refusal alone may come from a firewall.
+func confirmDown(ctx context.Context, a *cli.App, c *cli.Conn, m *client.KnownPeer) bool {
+	a.Say("%s refuses this machine's connection; waiting up to %v for the members' view of it", cli.Escape(m.StackID), gossipPatience)
+
+	ctx, cancel := context.WithTimeout(ctx, gossipPatience)
+	defer cancel()
+
+	err := retry.Poll(ctx, 250*time.Millisecond, func() bool {
+		members, _ := membersOf(ctx, c)
+		return slices.ContainsFunc(members, func(now client.KnownPeer) bool { return now.StackID == m.StackID && !now.Reachable })
+	})
+	return err == nil
 }
 
 // showReadiness prints whether a node is ready, and fails with the hint if it isn't.

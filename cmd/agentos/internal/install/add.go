@@ -90,10 +90,6 @@ func (s *session) add(ctx context.Context, f tokenFlags, args []string) error {
 		return err
 	}
 
-	if err := s.addToContext(hosts); err != nil {
-		s.say("warning: failed to add the hosts to your context: %v", err)
-	}
-
 	s.progress.Clear()
 	if s.a.Output == "json" {
 		return s.a.PrintJSON(struct {
@@ -123,8 +119,8 @@ func (s *session) issueTokens(ctx context.Context, view *client.Cluster, hosts [
 		return nil, err
 	}
 
-	known := slices.Concat(s.options.Join, clusterAddresses(view.Members, hosts))
-	ca, names, err := s.issuer(f.apiCA, known)
+	known := clusterAddresses(view.Members, hosts)
+	ca, names, err := s.issuer(f.apiCA, slices.Concat(s.options.Join, known))
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +134,7 @@ func (s *session) issueTokens(ctx context.Context, view *client.Cluster, hosts [
 		s.say("the cluster has your own API certificate, so a new machine's node.yaml must set api_tls_cert_file and api_tls_key_file")
 	}
 
+	var latest cluster.SetupCreated
 	for i, host := range hosts {
 		bundle, err := s.withCertificate(shared, ca, append([]string{host.Name}, names...))
 		if err != nil {
@@ -148,26 +145,46 @@ func (s *session) issueTokens(ctx context.Context, view *client.Cluster, hosts [
 			ClusterID: view.ID, Member: s.options.ClusterAdvertise, Host: host.ClusterAddress(), StackID: host.StackID,
 			OwnCertificate: ca == nil,
 		})
-		if tokens[i].ExpiresAt, err = s.handOver(ctx, token, bundle, f.ttl); err != nil {
+		if latest, err = s.handOver(ctx, token, bundle, f.ttl); err != nil {
 			return nil, err
 		}
 
+		tokens[i].ExpiresAt = latest.ExpiresAt
 		tokens[i].Host = host.String()
 		tokens[i].StackID = host.StackID
 		tokens[i].Token = token.Encode()
 	}
 
-	if s.options.Init { // which excludes the setting
-		return tokens, nil
-	}
-	return tokens, s.m.PutSettings(machine.Settings{"join": joinSetting(known)})
+	return tokens, s.saveHosts(view, latest.Expected)
 }
 
-// handOver gives the node the encrypted files, and returns when it will forget them.
-func (s *session) handOver(ctx context.Context, token setup.Token, bundle setup.Bundle, ttl time.Duration) (time.Time, error) {
+// saveHosts lists the members and the expected addresses in the node's settings and in the caller's context.
+// A host that has never joined, such as a mistyped one, thereby leaves both.
+func (s *session) saveHosts(view *client.Cluster, expected []string) error {
+	var hosts []production.Host
+	for _, address := range expected {
+		if host := production.HostAt(address); memberAt(view, host) == nil {
+			hosts = append(hosts, host)
+		}
+	}
+
+	if err := s.updateContext(view, hosts); err != nil {
+		s.say("warning: failed to add the hosts to your context: %v", err)
+	}
+
+	if s.options.Init { // which excludes the setting
+		return nil
+	}
+	return s.m.PutSettings(machine.Settings{"join": joinSetting(clusterAddresses(view.Members, hosts))})
+}
+
+// handOver gives the node the encrypted files.
+func (s *session) handOver(
+	ctx context.Context, token setup.Token, bundle setup.Bundle, ttl time.Duration,
+) (response cluster.SetupCreated, err error) {
 	sealed, err := token.Seal(bundle)
 	if err != nil {
-		return time.Time{}, cli.Fail(cli.ExitUsage, err, "move large files out of "+s.m.Dir+", and copy them yourself")
+		return response, cli.Fail(cli.ExitUsage, err, "move large files out of "+s.m.Dir+", and copy them yourself")
 	}
 
 	request := cluster.SetupCreate{
@@ -175,7 +192,6 @@ func (s *session) handOver(ctx context.Context, token setup.Token, bundle setup.
 		Key: token.Key(), Files: sealed, FileNames: bundle.Names(),
 	}
 
-	var response cluster.SetupCreated
 	err = s.call(ctx, func(c *cli.Conn) error {
 		answer, err := c.Do(ctx, client.Request{Method: http.MethodPost, Path: cluster.CreateSetupPath, Body: request})
 		if err != nil {
@@ -186,7 +202,7 @@ func (s *session) handOver(ctx context.Context, token setup.Token, bundle setup.
 	if fault.Is(err, fault.NotFound) {
 		err = conflict("restart the node, so that it runs the installed release", "the running node is too old to issue set-up tokens")
 	}
-	return response.ExpiresAt, err
+	return response, err
 }
 
 // printTokens prints each token on one line, however narrow the terminal is, so that it can be copied.

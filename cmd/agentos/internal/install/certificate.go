@@ -249,7 +249,7 @@ func (s *session) reissue(f certificateFlags) error {
 
 	sameCA := ca != nil && ca.Signed(chain[0])
 	switch {
-	case f.apiCA == "" && !sameCA && !chain.Generated():
+	case !sameCA && !chain.Generated():
 		return conflict("renew it with your CA, and overwrite its files", "%s is your own certificate", s.options.APITLSCertFile)
 	case f.apiCA == "" && !sameCA:
 		return errNoCA()

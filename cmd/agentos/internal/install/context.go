@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +33,11 @@ type access struct {
 	// Saved is false if the user has another context of that name.
 	Saved   bool `json:"saved"`
 	Current bool `json:"current"`
+
+	// standard is the context without the user's changes.
+	standard cli.NamedContext
+	// formerURLs are the API URLs that these commands have last chosen, or "".
+	formerURLs string
 }
 
 func (c *access) summary() string {
@@ -58,7 +62,8 @@ any member, and needs no API key. The context belongs to the user who has called
 
 The command issues a platform administrator's key, and keys for the tenant tnt_main (or --tenant), which it creates if
 necessary. The audit log records that as platform.recover. A repeat keeps valid keys, and updates the members' addresses
-and the certificate.`,
+and the certificate. Values that you have changed in the context stay. If the organisation's name belongs to the context
+of another cluster, the new one gets a number, as in acme-2.`,
 		Example: "  sudo agentos node context\n  agentos node context --config b/node.yaml --tenant tnt_shop",
 		Args:    cli.NoArgs,
 		RunE: onMachine(a, 0, func(ctx context.Context, s *session, _ []string) error {
@@ -111,21 +116,6 @@ func (s *session) asCaller(do func() error) error {
 	return caller.Do(do)
 }
 
-// newAccess returns the cluster's context, without its addresses.
-func (s *session) newAccess() (*access, error) {
-	dir, err := s.a.KeyDir(s.options.Organization)
-	if err != nil {
-		return nil, err
-	}
-
-	c := &access{TenantID: cmp.Or(s.a.Tenant, FirstTenantID), KeyDir: dir}
-	c.Name = s.options.Organization
-	c.AdminKeyFile = filepath.Join(dir, production.AdminKey)
-	c.KeyFile = filepath.Join(dir, c.TenantID+".key")
-	c.CAFile = filepath.Join(dir, filepath.Base(production.APICertificate))
-	return c, nil
-}
-
 // saveContext issues the keys that the caller lacks, and saves a context with the members and further
 // hosts. firstKey is a platform administrator's key, or "".
 func (s *session) saveContext(ctx context.Context, view *client.Cluster, hosts []production.Host, firstKey string) (c *access, err error) {
@@ -136,8 +126,13 @@ func (s *session) saveContext(ctx context.Context, view *client.Cluster, hosts [
 
 	adminKey := ""
 	err = s.asCaller(func() error {
-		if c, err = s.newAccess(); err != nil {
+		if c, err = s.findAccess(view, chain); err != nil {
 			return err
+		}
+
+		if c.Name != s.options.Organization && !exists(c.AdminKeyFile) {
+			s.say("your context %s doesn't trust this node, so the new one is %s; if both are for the same cluster, "+
+				"give the former the new CA with agentos contexts put %[1]s --ca-file FILE", s.options.Organization, c.Name)
 		}
 
 		c.APIURL = strings.Join(apiURLs(view.Members, hosts), ",")
@@ -237,14 +232,15 @@ func (s *session) writeContext(ctx context.Context, c *access, chain production.
 	if err := os.MkdirAll(c.KeyDir, 0o700); err != nil {
 		return err
 	}
+	if err := node.WriteFile(c.CAFile, chain.PEM(), 0o644); err != nil { // first: it says whose keys these are
+		return err
+	}
 	if err := node.WriteFile(c.AdminKeyFile, []byte(adminKey+"\n"), 0o600); err != nil {
 		return err
 	}
 
-	if !chain.Generated() && trustedBySystem(chain) {
+	if !chain.Generated() && verifies(nil, chain) {
 		c.CAFile = "" // so that the context survives renewals
-	} else if err := node.WriteFile(c.CAFile, chain.PEM(), 0o644); err != nil {
-		return err
 	} else if len(chain) == 1 && !chain.Generated() {
 		s.say("warning: %s lacks its CA's certificate, so the context trusts only this certificate; "+
 			"name your CA with agentos contexts put %s --ca-file FILE", s.options.APITLSCertFile, c.Name)
@@ -260,7 +256,16 @@ func (s *session) writeContext(ctx context.Context, c *access, chain production.
 		return err
 	}
 
-	if err := s.a.RefreshContext(c.NamedContext, func(saved *cli.NamedContext) { *saved = c.NamedContext }); err != nil {
+	c.standard = c.NamedContext
+	err = s.a.RefreshContext(c.standard, func(saved *cli.NamedContext) {
+		c.merge(*saved, s.a.Tenant != "")
+		s.m.Changed = s.m.Changed || *saved != c.NamedContext
+		*saved = c.NamedContext
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.recordURLs(c.standard.APIURL); err != nil {
 		return err
 	}
 
@@ -272,28 +277,29 @@ func (s *session) writeContext(ctx context.Context, c *access, chain production.
 	return nil
 }
 
-func trustedBySystem(chain production.Chain) bool {
-	intermediates := x509.NewCertPool()
-	for _, certificate := range chain[1:] {
-		intermediates.AddCert(certificate)
+// updateContext gives the caller's context for this cluster the members and further hosts, if there is one.
+func (s *session) updateContext(view *client.Cluster, hosts []production.Host) error {
+	chain, err := s.chain()
+	if err != nil {
+		return err
 	}
 
-	_, err := chain[0].Verify(x509.VerifyOptions{Intermediates: intermediates})
-	return err == nil
-}
-
-// addToContext adds hosts to the context that these commands have saved for the caller, if there is one.
-func (s *session) addToContext(hosts []production.Host) error {
 	return s.asCaller(func() error {
-		c, err := s.newAccess()
-		if err != nil {
+		if _, err := s.a.KeyDir(s.options.Organization); err != nil {
 			return nil // a user without a home directory has no context
 		}
 
-		return s.a.RefreshContext(c.NamedContext, func(saved *cli.NamedContext) {
-			urls := slices.Concat(strings.Split(saved.APIURL, ","), apiURLs(nil, hosts))
-			saved.APIURL = strings.Join(unique(urls), ",")
-		})
+		c, err := s.findAccess(view, chain)
+		if err != nil || !exists(c.KeyDir) {
+			return err
+		}
+
+		urls := strings.Join(apiURLs(view.Members, hosts), ",")
+		err = s.a.RefreshContext(c.NamedContext, func(saved *cli.NamedContext) { saved.APIURL = c.mergeURLs(saved.APIURL, urls) })
+		if err != nil {
+			return err
+		}
+		return c.recordURLs(urls)
 	})
 }
 
@@ -304,14 +310,14 @@ func (s *session) printContext(c *access) error {
 	}
 
 	host := production.HostAt(s.options.ClusterAdvertise).Name
-	admin := strings.TrimPrefix(c.AdminURL, "https://")
+	admin := strings.TrimPrefix(c.standard.AdminURL, "https://")
 	_, port, _ := net.SplitHostPort(admin)
 	copied := func(file string) string { return cli.ShellQuote(filepath.Join(c.Name, filepath.Base(file))) }
 
 	flags := fmt.Sprintf("--api-url %s --key-file %s --admin-url https://127.0.0.1:%s --admin-key-file %s",
-		cli.ShellQuote(c.APIURL), copied(c.KeyFile), port, copied(c.AdminKeyFile))
-	if c.CAFile != "" {
-		flags += " --ca-file " + copied(c.CAFile)
+		cli.ShellQuote(c.standard.APIURL), copied(c.standard.KeyFile), port, copied(c.AdminKeyFile))
+	if c.standard.CAFile != "" {
+		flags += " --ca-file " + copied(c.standard.CAFile)
 	}
 
 	_, err = fmt.Fprintf(s.a.Out, `

@@ -83,6 +83,9 @@ func (s *session) create(ctx context.Context, f createFlags, args []string) erro
 	if err := s.checkFounder(ctx, f, who); err != nil {
 		return err
 	}
+	if err := s.proveFirstHost(ctx, who); err != nil {
+		return err
+	}
 	if err := s.writeFounder(ctx, f, who); err != nil {
 		return err
 	}
@@ -110,6 +113,10 @@ func (s *session) planCluster(f createFlags, args []string) ([]production.Host, 
 	}
 
 	first := &hosts[0]
+	if err := s.checkOwnHost(*first); err != nil {
+		return nil, err
+	}
+
 	first.StackID = cmp.Or(first.StackID, s.own["stack-id"], first.DefaultStackID())
 	if err := cmp.Or(checkNamesDiffer(hosts), checkNames(f.names), f.tokenFlags.check(), checkTenant(s.a.Tenant)); err != nil {
 		return nil, err
@@ -214,7 +221,9 @@ func (s *session) writeFounder(ctx context.Context, f createFlags, who machine.I
 		return err
 	}
 
-	if generate && !s.m.Has(production.APICertificate) {
+	chain, err := s.chain()
+	hasCertificate := err == nil && chain[0].VerifyHostname(host) == nil
+	if generate && !hasCertificate {
 		err = s.generateCertificate(append([]string{host}, f.names...))
 	} else {
 		err = s.warnOfMissingNames(f.names)
@@ -304,7 +313,7 @@ func (s *session) found(ctx context.Context, f startFlags, who machine.Identity)
 	return firstKey, err
 }
 
-// requestInit calls the node at its advertised address, which proves that the first host is this machine.
+// requestInit calls the node at its advertised address, as the other members will.
 func (s *session) requestInit(ctx context.Context, request cluster.InitRequest) (*cluster.InitResponse, error) {
 	secret, err := s.joinSecret()
 	if err != nil {

@@ -55,7 +55,8 @@ node's settings and keys from that member, starts the node, and waits until it i
 
 Settings that are already in the node's file are kept. The members must be able to reach this host's cluster port.
 
-Repeating the command is safe. Without root or systemd, it prints how to start the node.`,
+Repeating the command is safe, and needs no token once the files are saved. Without root or systemd, it prints how to
+start the node.`,
 		Example: "  sudo agentos cluster join\n  agentos cluster join --config b/node.yaml --token-file b.token",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 { // which are not quoted, because one may be the token
@@ -73,18 +74,26 @@ Repeating the command is safe. Without root or systemd, it prints how to start t
 }
 
 func (s *session) join(ctx context.Context, f joinFlags) error {
-	token, err := s.readToken(ctx, f.tokenFile)
+	text, err := s.readToken(ctx, f.tokenFile)
 	if err != nil {
 		return err
 	}
 
-	s.progress.Show(0, "fetching the files from "+token.Member)
-	if err := s.obtainFiles(ctx, token); err != nil {
-		return err
+	if text != "" || !s.hasFiles() {
+		token, err := parseToken(text)
+		if err != nil {
+			return err
+		}
+
+		s.progress.Show(0, "fetching the files from "+token.Member)
+		if err := s.obtainFiles(ctx, token); err != nil {
+			return err
+		}
 	}
 
-	s.progress.Show(1, "starting "+token.StackID)
-	result := joined{StackID: token.StackID, ClusterID: token.ClusterID}
+	s.progress.Show(1, "starting "+s.options.StackID)
+	clusterID, _ := s.m.Read(clusterIDFile) // which a member from "up" lacks
+	result := joined{StackID: s.options.StackID, ClusterID: textfile.Trim(clusterID)}
 	if result.Ready, err = s.start(ctx, f.startFlags); err != nil {
 		return err
 	}
@@ -97,6 +106,7 @@ func (s *session) join(ctx context.Context, f joinFlags) error {
 
 		s.progress.Show(2, "waiting for the node's vote")
 		view = s.awaitVote(ctx, view)
+		result.ClusterID = view.ID
 		result.Members = len(view.Members)
 		result.Voters = countVoters(view)
 	}
@@ -105,38 +115,60 @@ func (s *session) join(ctx context.Context, f joinFlags) error {
 	return s.printJoined(f, result)
 }
 
-func (s *session) readToken(ctx context.Context, file string) (setup.Token, error) {
-	var text string
-	var err error
+// hasFiles reports whether an earlier command has saved all files of a member.
+func (s *session) hasFiles() bool {
+	return s.options.Mode == node.Prod && len(s.options.Join) > 0 && s.m.Has(clusterIDFile)
+}
+
+// readToken returns the text that the user gives as the token, which may be empty.
+func (s *session) readToken(ctx context.Context, file string) (text string, err error) {
+	label := "Token"
+	if s.hasFiles() {
+		label = "Token (or Enter, to keep this machine's files)"
+	}
 
 	switch {
 	case strings.HasPrefix(file, "ajn_") && !exists(file):
-		return setup.Token{}, cli.UsageError("--token-file must name a file; without it, the command asks for the token")
+		return "", cli.UsageError("--token-file must name a file; without it, the command asks for the token")
 	case file == "" || file == "-":
-		text, err = prompt.Secret(ctx, s.a.In, s.a.Err, "Token", setup.MaxToken+1)
+		text, err = prompt.Secret(ctx, s.a.In, s.a.Err, label, setup.MaxToken+1)
 	default:
 		var raw []byte
 		raw, err = textfile.Read(file)
 		text = string(raw)
 	}
-	if err != nil {
-		return setup.Token{}, err
-	}
+	return strings.TrimSpace(text), err
+}
 
+func parseToken(text string) (setup.Token, error) {
 	// The line that create and add print begins with the host.
 	if words := strings.Fields(text); len(words) == 2 && strings.HasPrefix(words[1], "ajn_") {
 		text = words[1]
 	}
 
 	token, err := setup.ParseToken(text)
-	if err != nil {
-		return token, cli.Fail(cli.ExitUsage, err, "copy one whole token from the output of agentos cluster create or agentos cluster add")
+	switch {
+	case err == nil:
+		return token, nil
+	case text == "":
+		err = errors.New("no set-up token was given")
+	case !strings.HasPrefix(text, "ajn_"):
+		err = errors.New("a set-up token must begin with ajn_")
+	case strings.Count(text, "ajn_") > 1:
+		err = errors.New("the input has more than one set-up token")
+	default:
+		err = errors.New("the set-up token is incomplete or changed; a line break in a pasted one cuts it off")
 	}
-	return token, nil
+	return token, cli.Fail(cli.ExitUsage, err, "copy one whole token from the output of agentos cluster create or agentos cluster add")
 }
 
 // obtainFiles fetches and saves the node's files, unless the machine has them already.
 func (s *session) obtainFiles(ctx context.Context, token setup.Token) error {
+	if s.hasFiles() && s.options.StackID != token.StackID {
+		return conflict("run this command on that host, or pass that node's own --config",
+			"this machine is already set up as the member %s, and the token is for %s at %s",
+			s.options.StackID, token.StackID, production.HostAt(token.Host))
+	}
 	if err := s.checkOwn(machine.Settings{"mode": string(node.Prod), "stack-id": token.StackID}); err != nil {
 		return err
 	}
@@ -160,7 +192,7 @@ func (s *session) obtainFiles(ctx context.Context, token setup.Token) error {
 		return conflict("if the node is still a member, start it: "+s.startCommand()+"; if it was removed, empty the directory",
 			"%s holds earlier data of %s", dataDir, who.StackID)
 	case who.ClusterID != "" && !saved:
-		return nil
+		s.say("%s is a running member, so it keeps its files", who.StackID)
 	case !saved:
 		if err := s.fetch(ctx, token); err != nil {
 			return err
@@ -168,8 +200,9 @@ func (s *session) obtainFiles(ctx context.Context, token setup.Token) error {
 	}
 
 	// A node that was admitted may have been started by hand after an interruption.
-	if err := cluster.Dial(nil).ConfirmSetup(ctx, token); err != nil && !cluster.IsResponse(err) && who.ClusterID == "" {
-		s.say("warning: the files are saved, but the token may stay valid until it expires: %s", s.a.DescribeError(err))
+	confirmedBefore := saved && who.ClusterID != ""
+	if err := cluster.Dial(nil).ConfirmSetup(ctx, token); err != nil && !cluster.IsResponse(err) && !confirmedBefore {
+		s.say("warning: the node has its files, but the token may stay valid until it expires: %s", s.a.DescribeError(err))
 	}
 	return ctx.Err()
 }

@@ -182,7 +182,8 @@ func (s *session) call(ctx context.Context, do func(*cli.Conn) error) error {
 
 func (s *session) startHint() string {
 	if s.settings["mode"] == "" {
-		return "run this command on a member's machine, or set this one up with agentos cluster create or agentos cluster join"
+		return "name the node's settings with --config or AGENTOS_CONFIG, run this command on a member's machine, " +
+			"or set this one up with agentos cluster create or agentos cluster join"
 	}
 	return "start it: " + s.startCommand()
 }
@@ -214,9 +215,9 @@ func HasNode(a *cli.App) bool {
 	return err == nil || errors.Is(err, fs.ErrPermission)
 }
 
-// WithNode lets do send one request to the socket of this machine's node.
-func WithNode(ctx context.Context, a *cli.App, do func(*cli.Conn) error) error {
-	s, err := open(a, "", false)
+// WithNode lets do send one request to the socket of this machine's node. config may be "".
+func WithNode(ctx context.Context, a *cli.App, config string, do func(*cli.Conn) error) error {
+	s, err := open(a, config, false)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,12 @@ func (s *session) start(ctx context.Context, f startFlags) (bool, error) {
 		return s.running(ctx), nil
 	}
 
-	wait, cancel := context.WithTimeout(ctx, min(launchPatience, f.timeout))
+	patience := min(launchPatience, f.timeout)
+	if !s.running(ctx) {
+		s.say("%s is not running; waiting up to %v for its start", s.options.StackID, patience)
+	}
+
+	wait, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 
 	err := retry.Poll(wait, pollInterval, func() bool { return s.running(wait) })
@@ -69,14 +74,24 @@ func (s *session) start(ctx context.Context, f startFlags) (bool, error) {
 
 // startRows say what remains to be done for a node that doesn't run.
 func (s *session) startRows(t *cli.Table, f startFlags) {
-	t.Row("prepared", s.m.Config)
+	if who, _ := s.m.Identity(s.options.DataDir); who.ClusterID != "" && !f.noStart {
+		t.Row(who.StackID, "belongs to a cluster, but is not running")
+	} else {
+		t.Row("prepared", s.m.Config)
+	}
+
+	again := "run this command again"
+	if f.noStart {
+		again += " without --no-start"
+	}
+
 	if f.noStart && s.m.HasUnit() {
-		t.Row("next", "run this command again without --no-start")
+		t.Row("next", again)
 		return
 	}
 
 	t.Row("next", "start the node: "+s.startCommand())
-	t.Row("then", "run this command again, without --no-start")
+	t.Row("then", again)
 }
 
 // finalError marks an error of a check that waiting doesn't resolve.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/nexixai/agentos/internal/secret"
 )
@@ -91,7 +90,7 @@ func (m *Machine) Has(name string) bool {
 }
 
 // Write replaces a file of the configuration directory atomically, unless it has this content and
-// these rights already.
+// the right owner and mode already.
 func (m *Machine) Write(name string, data []byte, readers Readers) error {
 	root, err := m.openDirs(filepath.Dir(name))
 	if err != nil {
@@ -99,25 +98,29 @@ func (m *Machine) Write(name string, data []byte, readers Readers) error {
 	}
 	defer root.Close()
 
-	mode, group := m.rights(readers)
-	info, err := m.inspect(root, name)
+	old, err := m.inspect(root, name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err == nil && hasRights(info, mode, group) {
-		if old, err := root.ReadFile(name); err == nil && bytes.Equal(old, data) {
-			return nil
+
+	wanted := m.rightsFor(root, old, readers)
+	if old != nil {
+		if text, err := root.ReadFile(name); err == nil && bytes.Equal(text, data) {
+			wanted.mode &^= 0o007 // of a key that the user has put there
+			if wanted.heldBy(old) {
+				return nil
+			}
 		}
 	}
 
 	m.Changed = true
-	if err := replace(root, name, data, mode, group); err != nil {
+	if err := replace(root, name, data, wanted); err != nil {
 		return fmt.Errorf("failed to write %s: %w", m.Path(name), err)
 	}
 	return nil
 }
 
-// Ensure writes what generate returns, unless the file exists. An existing file gets the rights of a new one.
+// Ensure writes what generate returns, unless the file exists. Other users lose access to an existing one.
 func (m *Machine) Ensure(name string, readers Readers, generate func() ([]byte, error)) error {
 	data, err := m.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -142,7 +145,7 @@ func (m *Machine) openDirs(dir string) (*os.Root, error) {
 		return nil, err
 	}
 
-	err = root.MkdirAll(dir, 0o700)
+	err = m.makeDirs(root, dir)
 	for ; err == nil && dir != "."; dir = filepath.Dir(dir) {
 		err = m.share(root, dir)
 	}
@@ -153,6 +156,22 @@ func (m *Machine) openDirs(dir string) (*os.Root, error) {
 		return nil, errors.Join(err, root.Close())
 	}
 	return root, nil
+}
+
+// makeDirs creates a directory and its parents. They belong to the same user as a new file.
+func (m *Machine) makeDirs(root *os.Root, dir string) error {
+	if _, err := root.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == "." {
+		return err
+	}
+	if err := m.makeDirs(root, filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := root.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+
+	wanted := m.rightsFor(root, nil, Node)
+	return root.Lchown(dir, wanted.owner, wanted.group)
 }
 
 // share lets the node's user enter a directory.
@@ -169,22 +188,8 @@ func (m *Machine) share(root *os.Root, dir string) error {
 	return errors.Join(root.Lchown(dir, -1, m.service.gid), root.Chmod(dir, info.Mode().Perm()|0o050))
 }
 
-// rights returns the mode of a file and its group, which is -1 for any.
-func (m *Machine) rights(readers Readers) (mode fs.FileMode, group int) {
-	if m.service != nil && readers == Node {
-		return 0o640, m.service.gid
-	}
-	return 0o600, -1
-}
-
-func hasRights(info fs.FileInfo, mode fs.FileMode, group int) bool {
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	inGroup := group < 0 || (ok && int(stat.Gid) == group)
-	return inGroup && info.Mode().Perm() == mode
-}
-
 // replace writes a file completely or not at all, and syncs it.
-func replace(root *os.Root, name string, data []byte, mode fs.FileMode, group int) error {
+func replace(root *os.Root, name string, data []byte, r rights) error {
 	temporary := name + ".new"
 	_ = root.Remove(temporary) // of an interrupted command
 
@@ -194,7 +199,7 @@ func replace(root *os.Root, name string, data []byte, mode fs.FileMode, group in
 	}
 
 	_, err = f.Write(data)
-	if err = errors.Join(err, f.Chown(-1, group), f.Chmod(mode), f.Sync(), f.Close()); err != nil {
+	if err = errors.Join(err, f.Chown(r.owner, r.group), f.Chmod(r.mode), f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, root.Remove(temporary))
 	}
 	if err := root.Rename(temporary, name); err != nil {
