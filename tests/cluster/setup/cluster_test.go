@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -109,7 +110,10 @@ func loseEach(members ...*machine) {
 
 	for _, m := range members {
 		m.kill()
-		a.await("agentos status >status 2>&1; test $? = 7 && grep 'node " + m.name + " is' status")
+		if m == a && !form.Long() { // status waits for gossip, which a busy machine delays
+			a.await("! agentos status")
+		}
+		a.want(7, "agentos status", "node "+m.name+" is")
 		a.await("agentos runs create --agent agt_echo --text hello --watch") // after the election
 		a.run("agentos peerings suspend globex")
 		a.run("agentos peerings resume globex")

@@ -68,8 +68,8 @@ func TestRefusedSecret_records(t *testing.T) {
 	d.run(joinCommand)
 	a.want(3, "agentos cluster remove stk_d --yes-really", "now revoked")
 
-	began := time.Now()
 	d.start()
+	began := time.Now()
 	end := began.Add(30 * time.Second)
 	harness.Poll(bound, time.Second, func() bool { return time.Now().After(end) })
 
