@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -109,6 +110,9 @@ func loseEach(members ...*machine) {
 
 	for _, m := range members {
 		m.kill()
+		if m == a && !form.Long() { // status waits for gossip, which a busy machine delays
+			a.await("! agentos status")
+		}
 		a.want(7, "agentos status", "node "+m.name+" is")
 		a.await("agentos runs create --agent agt_echo --text hello --watch") // after the election
 		a.run("agentos peerings suspend globex")
@@ -117,7 +121,10 @@ func loseEach(members ...*machine) {
 
 		if m == a {
 			a.want(7, "agentos status -o json", `"dependencies"`)
-			a.want(7, "agentos tenants list", "connection refused")
+			a.want(7, "agentos tenants list", "connection refused", "run agentos node context there")
+			if output := a.run("agentos debug --out debug.zip && rm debug.zip"); !strings.Contains(output, "peers.json is missing") {
+				a.t.Errorf("got %s, want an archive with nothing from another member", output)
+			}
 			a.run(fmt.Sprintf("agentos status --api-url https://127.0.0.1:%d --key-file agentos/acme/tnt_main.key "+
 				"--ca-file agentos/acme/api.crt", members[1].port), "only one node is checked")
 		}
