@@ -61,10 +61,14 @@ func (c *Change) wantedTargets(route *client.Route) []client.RouteTarget {
 
 	wanted := slices.Clone(route.Targets)
 	for _, weighted := range c.Weights {
-		if i := Index(wanted, weighted); i >= 0 {
-			wanted[i].Weight = weighted.Weight
-		} else {
+		if Index(wanted, weighted) < 0 {
 			wanted = append(wanted, weighted)
+		}
+
+		for i := range wanted { // the own organisation's name stands for all sellers in this cluster
+			if names(weighted, wanted[i]) {
+				wanted[i].Weight = weighted.Weight
+			}
 		}
 	}
 	return wanted

@@ -20,7 +20,25 @@ func Weakened(before, after *client.Route) bool {
 	exposed := func(target client.RouteTarget) bool { return lessProtected(before, after, target) }
 
 	return slices.Contains(lostOptions, true) || widened(&before.Match, &after.Match) ||
-		LostOffer(before, after) || slices.ContainsFunc(after.Targets, exposed) || lostAllPeers(before, after)
+		LostOffer(before, after) || slices.ContainsFunc(after.Targets, exposed) || lostAllPeers(before, after) ||
+		lostCover(before, after)
+}
+
+// lostCover reports whether a node has lost a protection that a removed or overtaken target gave it.
+func lostCover(before, after *client.Route) bool {
+	peers := slices.DeleteFunc(slices.Clone(before.Targets), func(t client.RouteTarget) bool { return t.Local })
+
+	return slices.ContainsFunc(uncovered(before, peers, after.Targets), func(lost *UndecidedError) bool {
+		return lost.Ruleset || lost.MaxClass
+	})
+}
+
+// LostPeer reports whether a route no longer has one of its targets other than local. If that target is
+// added again, it has neither its former protections nor its accepted offer.
+func LostPeer(before, after *client.Route) bool {
+	return slices.ContainsFunc(before.Targets, func(was client.RouteTarget) bool {
+		return !was.Local && Index(after.Targets, was) < 0
+	})
 }
 
 func widened(before, after *client.RouteMatch) bool {

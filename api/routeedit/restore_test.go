@@ -28,3 +28,36 @@ func TestRestoring(t *testing.T) {
 		}
 	}
 }
+
+// An organisation without a limit stays, but its node has lost the limit of the node's own target.
+func TestWeakened_RemovedNodeTarget(t *testing.T) {
+	organization, node := target(t, "globex"), target(t, "globex/n1")
+	after := &client.Route{Targets: []client.RouteTarget{organization}}
+
+	for limit, want := range map[string]bool{"public": true, "": false} {
+		node.MaxDataClassification = limit
+		before := &client.Route{Targets: []client.RouteTarget{organization, node}}
+
+		if got := routeedit.Weakened(before, after); got != want {
+			t.Errorf("with the limit %q: got %t, want %t", limit, got, want)
+		}
+	}
+}
+
+func TestApply_WeightOfAllLocalSellers(t *testing.T) {
+	stored := &client.Route{Targets: []client.RouteTarget{
+		{Organization: "acme", SellerTenantID: "tnt_a"}, {Organization: "acme", SellerTenantID: "tnt_b"},
+	}}
+	change := routeedit.Change{Weights: []client.RouteTarget{{Organization: "acme", Weight: new(5)}}}
+
+	edited, err := change.Apply(stored, members())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, got := range edited.Targets {
+		if got.Weight == nil || *got.Weight != 5 || len(edited.Targets) != 2 {
+			t.Errorf("got %s, want both sellers with the weight 5", encoded(edited.Targets))
+		}
+	}
+}

@@ -89,3 +89,25 @@ func TestRoute_FailoverOldStore(t *testing.T) {
 		t.Errorf("got %+v, want a route without the options", got)
 	}
 }
+
+// A target for one of the seller's nodes has a copy of the accepted offer, which must follow a new price.
+func TestRoute_NewPriceForAllTargets(t *testing.T) {
+	t.Parallel()
+	m, ctx := newMarket(t), t.Context()
+	result(m.seller.PutAgent(ctx, "agt_sold", client.Agent{Name: "Sold"}))(t)
+	m.sell(t, client.NewOffer{AgentID: "agt_sold", Terms: &client.Terms{PerRunUSD: 0.25}})
+
+	route := result(m.buyer.GetRoute(ctx, "rte_globex_agt_sold"))(t)
+	ofNode := route.Targets[0]
+	ofNode.StackID = "stk_globex_1"
+	ofNode.Terms = &client.Terms{PerRunUSD: 0.1, CapUSD: ofNode.Terms.CapUSD}
+	route.Targets = append(route.Targets, ofNode)
+	result(m.buyer.PutRoute(ctx, route.ID, *route))(t)
+
+	used := result(m.buyer.UseOffer(ctx, "globex", "agt_sold", client.OfferUse{}))(t)
+	for _, target := range used.Route.Targets {
+		if got := target.Terms.PerRunUSD; got != 0.25 {
+			t.Errorf("the target %s/%s: got the price %v, want 0.25", target.Organization, target.StackID, got)
+		}
+	}
+}

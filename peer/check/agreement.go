@@ -173,7 +173,8 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 			k.grantRemedy(g.TenantID, "--max-class "+match.DataClassification)
 	case t.target.StackID != "" && k.caps.Nodes != nil && !slices.Contains(k.caps.Nodes, t.target.StackID):
 		return "the peer has no node " + t.target.StackID,
-			fmt.Sprintf("target the organisation instead: 'agentos routes set %s' with --to %s", t.route.ID, k.peering.Organization)
+			fmt.Sprintf("target the organisation instead: 'agentos routes set %s' with --to %s, and --to for each other target",
+				t.route.ID, k.peering.Organization)
 	}
 	lacking := slices.DeleteFunc(slices.Clone(match.RequiredCapabilities), func(name string) bool {
 		return slices.Contains(features, name)

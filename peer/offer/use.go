@@ -252,6 +252,7 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	if u.Announced {
 		t.Announced = e.Announced
 	}
+	shareOffer(&route, t)
 
 	if u.OnFailure != "" {
 		route.OnFailure = u.OnFailure
@@ -295,4 +296,19 @@ func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, targe
 	by.Editions = ""
 	t, _, _, err = c.o.Agents.PutTool(ctx, by, *t)
 	return t, err
+}
+
+// shareOffer gives an accepted offer to the seller's other targets that have one, such as that of a
+// single node. Their runs would otherwise keep the former terms.
+func shareOffer(route *placement.Route, accepted *placement.Target) {
+	for i := range route.Targets {
+		t := &route.Targets[i]
+
+		sameSeller := t.Organization == accepted.Organization && t.SellerTenantID == accepted.SellerTenantID
+		if sameSeller && t.Terms != nil {
+			t.Terms = accepted.Terms
+			t.Announced = accepted.Announced
+			t.Pinned = accepted.Pinned
+		}
+	}
 }

@@ -29,10 +29,21 @@ func lostRedaction(before, after *Route, members []Node) (warnings []string) {
 			ruleset = before.RedactionOf(earlier[i])
 		}
 
-		if ruleset != "" && after.RedactionOf(target) == "" {
-			warnings = append(warnings, fmt.Sprintf("Route %s no longer applies the ruleset %s: runs go to %s unredacted. "+
-				"To redact them again, run 'agentos routes set %[1]s --ruleset %[2]s'.", after.ID, ruleset, target.place()))
+		if ruleset == "" || after.RedactionOf(target) != "" {
+			continue
 		}
+
+		warning := fmt.Sprintf("Route %s no longer applies the ruleset %s: runs go to %s unredacted.",
+			after.ID, ruleset, target.place())
+
+		wouldBeReplaced := func(other *Target) bool {
+			own := after.RedactionOf(other)
+			return own != "" && own != ruleset
+		}
+		if !slices.ContainsFunc(after.remoteTargets(members), wouldBeReplaced) {
+			warning += fmt.Sprintf(" To redact them again, run 'agentos routes set %s --ruleset %s'.", after.ID, ruleset)
+		}
+		warnings = append(warnings, warning)
 	}
 	return warnings
 }

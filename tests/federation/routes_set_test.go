@@ -227,7 +227,7 @@ func checkRestoring(t *testing.T, r *editedRoute) {
 
 	for _, edit := range []string{
 		"put %s --to globex --to local=0", "put %s --agent " + pricedAgent + " --to hooli --max-class restricted",
-		"put %s --ruleset ''", "put %s --to local --on-failure none", "set %s --to local",
+		"put %s --to local --on-failure none", "set %s --to local",
 	} {
 		r.reset(t)
 		before := r.fields(t)
@@ -254,6 +254,7 @@ func checkTargetEdits(t *testing.T, m *market) {
 
 	for _, c := range []struct{ verb, flags, changed, says string }{
 		{"put", "--ruleset pol_default", "redact", "redacted by pol_default"},
+		{"put", "--ruleset=", "", "agentos routes set rte_r --ruleset"},
 		{"put", "--weight local=0", "targets.2.local targets.2.weight", "local (0)"},
 		{"put", "--weight globex=0", "", "agentos routes set rte_r --weight globex=0"},
 		{"put", "--agent agt_tri --max-hold 10s --to node:stk_acme_1 --to hooli --to globex", newPeer, "up to the class internal"},

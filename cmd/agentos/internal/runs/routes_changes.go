@@ -114,6 +114,10 @@ func sayRestoring(a *cli.App, former, current *client.Route) {
 		return
 	}
 
+	if routeedit.LostOffer(former, current) {
+		a.Say("warning: the route has lost an accepted offer, so that seller would refuse its runs")
+	}
+
 	a.Say("to restore the former route, run:")
 	fmt.Fprintf(a.Err, "printf %%s '%s' | %s %s --file -\n",
 		quotableJSON(strings.TrimSpace(definition.String())), a.QualifyCommands("agentos routes put"), cli.ShellQuote(former.ID))

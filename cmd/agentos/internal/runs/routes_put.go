@@ -24,10 +24,12 @@ To change an existing route, use "routes set", which keeps everything that you d
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
 With --to, an existing route loses its match, its ruleset, --max-hold, --lost-after and --on-lost unless you repeat
-them. It keeps an offer that it has accepted from a target for the same agent, and that offer's redaction. If a put has
-widened the match or removed a protection, it prints the command that restores the former route.
+them. It keeps an offer that it has accepted from a target for the same agent, and that offer's redaction. It also keeps
+class limits, --on-failure, --sticky and --adopt-timeout. If a put has widened the match or removed a protection, it
+prints the command that restores the former route.
 
-Without --to, --file and the flags that match runs, put works like "routes set", but --weight can add only local.
+Without --to, --file and the flags that match runs, put works like "routes set", but --weight can add only local,
+and --ruleset must not be empty.
 
 ` + cli.RedactionHelp + `
 
@@ -97,6 +99,8 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 		"weight", "on-failure", "slow-after", "sticky", "ruleset",
 	}
 	edits := slices.ContainsFunc(partial, changed) && !slices.ContainsFunc(matching, changed)
+	endsRedaction := changed("ruleset") && f.redact == "" // as in a script whose variable is unset
+	edits = edits && !endsRedaction
 	if len(f.to) == 0 && !edits {
 		return v, cli.WithHint(cli.UsageError("%s requires --to or --file", cmd.CommandPath()),
 			"to change a part of an existing route: "+asSetCommand(cmd))

@@ -117,7 +117,7 @@ func setRoute(ctx context.Context, a *cli.App, c *cli.Conn, routeID string, chan
 		}
 	}
 
-	if routeedit.LostOffer(former, put) { // no flag could bring it back
+	if routeedit.LostPeer(former, put) {
 		defer sayRestoring(a, former, put)
 	}
 	if err := f.checkStored(edited, put); err != nil {
