@@ -24,6 +24,7 @@ func TestSecrets_Backup(t *testing.T) {
 	n := w.cluster.Nodes[0]
 	w.putTools()
 	w.putOtherSecrets()
+	w.createSetupToken(n)
 
 	if got, want := slices.Sorted(maps.Keys(w.markers)), secretFields(t); !slices.Equal(got, want) {
 		t.Errorf("every secret field needs a marker, or an entry in harmlessFields:\ngot  %v\nwant %v", got, want)

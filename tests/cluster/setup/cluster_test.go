@@ -228,19 +228,23 @@ func TestAdd_clusterFromUp(t *testing.T) {
 
 	a.write("acme.yaml", fmt.Sprintf("organization: acme\nnodes: {stk_a: '127.0.0.1:%d', stk_b: '127.0.0.1:%d'}\n"+
 		"config_dir: %s/acme\ndata_dir: %s/data\n", a.port, b.port, a.etc, b.etc))
-	const up = "agentos up --mode prod --answers $ETC/acme.yaml --tenant tnt_main"
+	const (
+		up     = "agentos up --mode prod --answers $ETC/acme.yaml --tenant tnt_main"
+		whoami = "agentos whoami --api-url https://127.0.0.1:%d --ca-file $ETC/acme/keys/api.crt --key-file $ETC/acme/owner.key"
+	)
 	a.run(up)
 
 	a.node = a.launch(old + " node run --config $ETC/acme/stk_a.yaml --data-dir $ETC/data")
 	b.node = b.launch("agentos node run --config " + a.etc + "/acme/stk_b.yaml")
 	a.await(up)
-	a.await("agentos status")
+	a.awaitVoters(2)
+	a.await(fmt.Sprintf(whoami, b.port)) // the member has finished its start
 	a.run("agentos cluster status", "stk_a (leader)")
 
 	c.receive(b.run("agentos cluster add --config " + a.etc + "/acme/stk_b.yaml " + c.host()))
 	c.setUp(joinCommand)
 	a.awaitVoters(3)
-	a.run(fmt.Sprintf("agentos whoami --api-url https://127.0.0.1:%d --ca-file $ETC/acme/keys/api.crt --key-file $ETC/acme/owner.key", c.port))
+	a.run(fmt.Sprintf(whoami, c.port))
 
 	// The older member doesn't revoke the node's secret.
 	a.run("agentos cluster remove stk_c --yes-really", "still admits stk_c", "agentos cluster secret delete jsc_node_")
