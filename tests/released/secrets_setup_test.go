@@ -34,7 +34,8 @@ func (w *secretsWorld) createSetupToken(n *harness.Node) {
 	must(w.T, err)
 	defer response.Body.Close()
 
-	if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusCreated {
+	text, _ := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusCreated {
 		w.Fatalf("got %d %s, want a set-up token", response.StatusCode, text)
 	}
 }
