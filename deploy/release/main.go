@@ -158,7 +158,8 @@ func (r *release) pack(binary string) error {
 func (r *release) nfpm(format, target, stage, arch string) error {
 	cmd := exec.Command("go", "run", nfpm, "package", "--config", "deploy/package/nfpm.yaml", "--packager", format, "--target", target)
 	cmd.Env = append(
-		os.Environ(), "STAGE="+stage, "ARCH="+arch, "VERSION="+packageVersion(r.name), "MAINTAINER="+r.maintainer, fmt.Sprintf("SOURCE_DATE_EPOCH=%d", r.built.Unix()),
+		os.Environ(), "STAGE="+stage, "ARCH="+arch, "VERSION="+packageVersion(r.name), "MAINTAINER="+r.maintainer,
+		fmt.Sprintf("SOURCE_DATE_EPOCH=%d", r.built.Unix()),
 	)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("nfpm: %w\n%s", err, out)
