@@ -108,7 +108,7 @@ func (s *setUp) run(block string) {
 // beginJoin starts "cluster join" on a terminal, and types the token when it asks.
 func (s *setUp) beginJoin(name string) {
 	s.machines[name].Run(`: >screen; rm -f code
-		(until grep -q Token: screen; do sleep 0.1; done; echo ` + s.tokens[name] + `; until [ -e code ]; do sleep 0.1; done) 2>/dev/null |
+		(until grep -q "^Token.*: " screen; do sleep 0.1; done; echo ` + s.tokens[name] + `; until [ -e code ]; do sleep 0.1; done) 2>/dev/null |
 		TERM=xterm script --quiet --flush --command 'sudo agentos cluster join; echo exit=$? >code' screen >/dev/null 2>&1 &`)
 }
 
@@ -138,6 +138,7 @@ keys/gossip.key root:agentos 640
 keys/join.secret root:agentos 640
 keys/seal.key root:agentos 640
 .config/agentos/acme/admin.key ann 600
+.config/agentos/acme/api-urls ann 600
 .config/agentos/acme/api.crt ann 644
 .config/agentos/acme/owner.key ann 600
 .config/agentos/acme/tnt_main.key ann 600
