@@ -57,7 +57,7 @@ LONG_MINUTES = 90
 FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
 SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 
-.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check govulncheck fmt generate release-contract bench coding-programs faults soak clean
+.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check govulncheck fmt generate models release-contract bench coding-programs faults soak clean
 
 build:
 	$(NO_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
@@ -212,6 +212,17 @@ generate:
 	$(GO) test -count=1 ./cmd/agentos ./node -run documented -update
 	$(GO) test -count=1 ./docs -update
 	$(GO) test -count=1 ./tests/conformance -run Traceability -update
+
+# Renews the list of models and prices from the public lists that model/known/reduce/requirements.txt pins.
+LISTS = bin/lists
+DAY  ?= $(shell date -u +%F)
+models:
+	python3 -m venv --clear $(LISTS)
+	$(LISTS)/bin/pip install --quiet --no-deps --no-compile -r model/known/reduce/requirements.txt
+	$(LISTS)/bin/pip install --quiet -c model/known/reduce/requirements.txt --no-warn-conflicts genai-prices
+	$(LISTS)/bin/python model/known/reduce/export.py $(DAY) $(LISTS) model/known/testdata/agreed.json
+	$(GO) run ./model/known/reduce -litellm $(LISTS)/litellm.json -genai $(LISTS)/genai.json -date $(DAY)
+	$(GO) test ./model/known
 
 # Adds what is new to the released contracts and lists, unless that took something back that was promised.
 release-contract:

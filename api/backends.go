@@ -134,9 +134,19 @@ func (c *call) testBackend() error {
 		return err
 	}
 
-	done, err := c.s.o.Backends.Test(c.ctx(), name, body.Model, func(ctx context.Context, modelName string) error {
-		return c.s.o.Models.Probe(ctx, caller, name, modelName)
-	})
+	var successor string // of an automatic model that the test finds retired
+	probe := func(ctx context.Context, modelName string) error {
+		err := c.s.o.Models.Probe(ctx, caller, name, modelName)
+		if gateway, ok := c.s.o.Models.(exchanger); ok && err != nil && body.Model == "" {
+			successor, err = gateway.Exchange(ctx, name, modelName, err)
+		}
+		return err
+	}
+
+	done, err := c.s.o.Backends.Test(c.ctx(), name, body.Model, probe)
+	if err == nil && successor != "" {
+		done, err = c.s.o.Backends.Test(c.ctx(), name, successor, probe)
+	}
 	if err != nil {
 		return err
 	}
@@ -144,6 +154,11 @@ func (c *call) testBackend() error {
 	others := func(m model.Info) bool { return !m.HasID(done.Model) }
 	found := toollessWarnings(slices.DeleteFunc(slices.Clone(c.modelsAt(name)), others))
 	return c.result(0, nil, http.StatusOK, append([]member{{"backend_test", done}}, warnings(found)...)...)
+}
+
+// exchanger is a gateway that exchanges retired automatic models.
+type exchanger interface {
+	Exchange(ctx context.Context, backend, name string, failure error) (successor string, err error)
 }
 
 // testCaller returns whose runs a test of a backend stands for: those of the request's tenant, unless

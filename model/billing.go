@@ -6,8 +6,7 @@ import (
 	"github.com/nexixai/agentos/internal/money"
 )
 
-// Billing is what a response says about its own cost. It counts only for a model without a price,
-// such as a router or a deployment with a name of the operator's choice.
+// Billing is what a response says about its own cost. The operator's own prices win over it.
 type Billing struct {
 	// Model is the model that has answered, as the backend names it, or "".
 	Model string

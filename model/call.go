@@ -44,6 +44,9 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 		for again := true; again; again = !t.spent() && c.lighten(&m, err) {
 			t, err = c.attemptReduced(ctx, callCtx, &m, sink, len(rest) > 0)
 		}
+		if err != nil && !t.spent() {
+			err = c.exchangeRetired(callCtx, m.Info, err)
+		}
 		if discarded := c.discard(t, &m, err); discarded != nil {
 			err = discarded
 			c.chargeLost(t, &m, result, err)

@@ -50,6 +50,9 @@ type modelList struct {
 	failure error         // of the last query
 	hung    bool          // the last query failed, and took longer than probeTimeout to do so
 
+	exchange exchange // of the automatic chat model
+	inquiry  *inquiry // the latest, or nil
+
 	// reductions are kept here so that they end with the provider, as when its key is replaced.
 	reductions outputlimit.Memory
 }

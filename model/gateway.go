@@ -88,7 +88,7 @@ type ChatResult struct {
 	// Settlement records what was spent; whoever holds the reservation must commit it. It is also set if there was an error:
 	// without usage it releases the reservation.
 	Settlement quota.Settlement
-	// Releases end the reservations that the call has added for a cost above the default price. They
+	// Releases end the reservations that the call has added for a cost above its reservation. They
 	// must be committed with Settlement.
 	Releases []quota.Settlement
 }
@@ -208,6 +208,10 @@ func (g *Gateway) Chat(ctx context.Context, caller Caller, req *ChatRequest, sin
 	billing := billingID(caller, OpChat, req.RequestID, req)
 	result, err := g.direct(ctx, c, billing, sink)
 
+	if errors.Is(err, errExchanged) {
+		c, result, err = g.repeatExchanged(ctx, c, result, billing, sink)
+	}
+
 	for errors.Is(err, errDiscarded) {
 		discarded := result
 		if c, err = c.repetition(ctx); err != nil {
@@ -218,15 +222,15 @@ func (g *Gateway) Chat(ctx context.Context, caller Caller, req *ChatRequest, sin
 		if result == nil {
 			return discarded, err
 		}
-		result.include(discarded)
+		result.include(discarded, fault.RateLimited)
 		err = explainRepetition(result, err)
 	}
 	return result, err
 }
 
-// include adds an earlier call of the same request, whose answer was discarded and settled.
-func (r *ChatResult) include(discarded *ChatResult) {
-	attempt := Attempt{Backend: discarded.Route.Backend, Model: discarded.Route.Model, Code: string(fault.RateLimited)}
+// include adds an earlier call of the same request, which has failed with code and was settled.
+func (r *ChatResult) include(discarded *ChatResult, code fault.Code) {
+	attempt := Attempt{Backend: discarded.Route.Backend, Model: discarded.Route.Model, Code: string(code)}
 	r.Route.Attempts = slices.Concat(discarded.Route.Attempts, []Attempt{attempt}, r.Route.Attempts)
 	r.Usage = r.Usage.plus(discarded.Usage)
 	r.Guessed = r.Guessed.plus(discarded.Guessed)

@@ -69,8 +69,9 @@ func (l *listing) described() *listing {
 	next := *l
 	next.backends, next.allKnown = nil, true
 	for _, e := range l.entries {
-		b := Backend{Name: e.Provider.Name(), Known: e.list.known, Models: e.complete(e.list.models)}
-		next.backends, next.allKnown = append(next.backends, b), next.allKnown && b.Known
+		b := Backend{Name: e.Provider.Name(), Known: e.list.known, Models: e.list.exchange.apply(e.complete(e.list.models))}
+		next.backends = append(next.backends, b)
+		next.allKnown = next.allKnown && b.Known
 	}
 	next.serveTiers()
 	return &next
@@ -205,6 +206,10 @@ type ConnectedBackend struct {
 	// nil as long as the provider has listed none. Its first models of each capability serve the tiers for which nothing else is
 	// decided. A nil function changes nothing.
 	Complete func([]Info) []Info
+	// Successors returns the models that may serve the automatic tiers in place of a retired one, best
+	// first. It gets the provider's own list. It reports false for a model that must never be exchanged;
+	// if it is nil, none is.
+	Successors func(listed []Info, retired string) (models []Info, exchangeable bool)
 	// Tenants are those to which the backend belongs; none if it is shared. If it is Exclusive, no other
 	// tenant can use it.
 	Tenants   []string

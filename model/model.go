@@ -119,6 +119,8 @@ type ChatRequest struct {
 	ResponseFormat  json.RawMessage `json:"response_format,omitempty"`
 	// ThinkingBudget is the number of tokens for which ReasoningEffort stands, or 0. Models that take a number get it.
 	ThinkingBudget int64 `json:"-"`
+	// EffortOnly means that ReasoningEffort doesn't turn thinking on, where a vendor has a switch for each.
+	EffortOnly bool `json:"-"`
 	// OmitReasoning means that the sink has no use for thoughts, so that another model may still answer after them.
 	OmitReasoning bool `json:"-"`
 	// KeepCommentary asks for commentary as such. Otherwise it is text if a tool call follows, and else reasoning.
@@ -231,6 +233,10 @@ type Info struct {
 	Unpriced bool `json:"unpriced,omitempty"`
 	// Price is set in the API's lists.
 	Price *ListPrice `json:"price,omitempty"`
+	// Replaces is the retired model ("backend/model") in whose place this one serves the automatic tiers, or "".
+	Replaces string `json:"replaces,omitempty"`
+	// Shutdown is the day on which the service retires the model, as YYYY-MM-DD, or "" if none is known.
+	Shutdown string `json:"-"`
 	// Placeholder is set for models that only stand in for real ones. They serve a tier only for tenants who may use no real model of it.
 	Placeholder bool `json:"-"`
 	// ShowsReasoning says that a stream has all of the model's output, so that the node can count it.

@@ -9,6 +9,9 @@ import (
 	"github.com/nexixai/agentos/internal/ratelimit"
 )
 
+// probeText is the message of a probe.
+const probeText = "Answer with the word OK."
+
 // Probe asks a backend's model for one word, in the form that a run of the caller would send:
 // streamed, and with the same output limit. Unlike a run, it also reaches a model that is paused or
 // that the tenant may not use, and charges nobody.
@@ -27,7 +30,7 @@ func (g *Gateway) Probe(ctx context.Context, caller Caller, backend, name string
 	}
 
 	caller.RunID = id.New(id.Run)
-	req := &ChatRequest{Messages: []Message{{Role: "user", Content: "Answer with the word OK."}}}
+	req := &ChatRequest{Messages: []Message{{Role: "user", Content: probeText}}}
 	c := g.newCall(ctx, caller, req, rules, PolicyOutcome{})
 	c.left = unreserved(unlimited())
 

@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// A model without a price is admitted at the default price, but its response may name a higher cost.
+// A call is admitted at its model's price, or the default one, but its response may name a higher cost.
 // The surcharge is reserved in the store before it is charged, so that concurrent calls at any node
 // can't spend the same remainder of a budget.
 
@@ -86,7 +86,7 @@ func (g *Gateway) reserveSurcharge(f *funds, nusd int64) int64 {
 	args := reserveArgs{TenantID: f.caller.Tenant.ID, Reservation: r, Surcharge: true}
 	got, _, err := l.commands.reserve.Do(ctx, l.store, id.New(id.Command), args)
 	if err != nil {
-		g.log.Warn("failed to reserve a model call's cost above the default price",
+		g.log.Warn("failed to reserve a model call's cost above its reservation",
 			zap.String("tenant_id", args.TenantID), zap.Error(err))
 		return 0
 	}

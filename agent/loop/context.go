@@ -86,6 +86,7 @@ func (s *State) addMessages(request *model.ChatRequest) *model.History {
 	summary := c.SummaryMessages()
 	request.Messages = slices.Concat(s.messages[:c.start], summary, s.messages[c.start:])
 	c.ReplaceSuspects(request.Messages[c.start+len(summary):])
+	request.Messages = append(request.Messages, s.reminder()...)
 	memo.Sweep(&c.memo)
 	request.Memo = &c.memo
 	return &model.History{

@@ -159,6 +159,8 @@ type State struct {
 	parked        bool        // nobody works on the run
 	toolStep      openStep    // begun for the tool call that the next event announces
 	unreported    bool        // a tool call has an unknown outcome, and the model has not answered since
+	silent        bool        // the model has answered the latest results of tools with nothing
+	acted         bool        // a tool call that isn't repeatable has reached its tool
 	// undecided holds the effect ids of calls that failed and that the model may make again, by effectOf.
 	undecided map[string]string
 	answer    *payload.Output
@@ -317,6 +319,7 @@ func (s *State) foldAnswer(e *Entry, body *payload.ModelCompleted) {
 		case filledContext(body):
 			s.filled = append(s.filled, body.Route.Backend+"/"+body.Route.Model)
 		default:
+			s.silent = s.silent || s.silentAfterTool(body.Error)
 			s.failures++
 			if !unreachable(body.Error) {
 				s.faults++
@@ -329,6 +332,7 @@ func (s *State) foldAnswer(e *Entry, body *payload.ModelCompleted) {
 		return
 	}
 	s.unreported = false
+	s.silent = false
 	if body.PolicyOutcome != nil {
 		s.unrestored = body.PolicyOutcome.Unrestored
 	}

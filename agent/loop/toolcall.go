@@ -74,6 +74,7 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 	if s.plan.Recording != nil {
 		s.plan.Recording.Take(s.recorded(c))
 	}
+	s.acted = s.acted || s.hasActed(c, body)
 	c.unsent = false
 	c.running, c.outside, c.status, c.outcome = false, nil, StatusOK, body
 	if body.Status != StatusOK {

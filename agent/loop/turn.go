@@ -80,7 +80,8 @@ func (s *State) modelStep(now time.Time, ref string) []Entry {
 	return append(entries, Entry{
 		Type: event.ModelRequested, ID: s.plan.Source.ID(id.Event), StepID: step.id, SpanID: step.span, At: now,
 		Body: &payload.ModelRequested{ModelRef: ref, Operation: chat, InputSummary: payload.InputSummary{
-			Messages: len(s.messages), HasTools: s.plan.MayInvoke && len(s.plan.Tools) > 0 && s.context.purpose == "" && !s.repairs(),
+			Messages: len(s.messages) + len(s.reminder()),
+			HasTools: s.plan.MayInvoke && len(s.plan.Tools) > 0 && s.context.purpose == "" && !s.repairs(),
 		}, Purpose: s.context.purpose, Correction: s.correction()},
 	})
 }
@@ -194,7 +195,7 @@ func emptyAnswer(r *model.ChatResult) error {
 			With(payload.DetailCause, cmp.Or(r.BoundBy, payload.CauseLimit))
 	}
 	return fault.New(fault.Unavailable, "The model returned neither an answer nor a tool call; try again, or use another model.").
-		With("reason", "empty_answer")
+		With("reason", reasonEmptyAnswer)
 }
 
 // Unsettled returns what this worker's model calls have spent without a journal saying so. It is for a worker that has lost its lease.
@@ -348,7 +349,7 @@ const (
 func arguments(raw json.RawMessage, room int) (json.RawMessage, string) {
 	raw = bytes.TrimSpace(raw)
 	switch {
-	case len(raw) == 0:
+	case len(raw) == 0, string(raw) == "null":
 		return json.RawMessage("{}"), ""
 	case len(raw) > room:
 		return json.RawMessage("{}"), tooLong

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/draft"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
@@ -187,6 +188,7 @@ func (x *exchange) decodeFormat(o *strictjson.Object, member string) {
 func (x *exchange) decodeThinking(o *strictjson.Object, effort string) {
 	x.req.ReasoningEffort = effort
 	if o.Kind("thinking") == 0 {
+		x.req.EffortOnly = effort != ""
 		return
 	}
 	thinking := o.Object("thinking")
@@ -211,7 +213,7 @@ func (x *exchange) decodeThinking(o *strictjson.Object, effort string) {
 	switch kind {
 	case "enabled":
 		if effort == "" {
-			x.req.ReasoningEffort, x.req.ThinkingBudget = effortOf(budget), budget
+			x.req.ReasoningEffort, x.req.ThinkingBudget = draft.EffortOf(budget), budget
 		}
 	case "adaptive":
 		x.req.ReasoningEffort = cmp.Or(effort, "high")
@@ -225,15 +227,4 @@ func (x *exchange) decodeThinking(o *strictjson.Object, effort string) {
 		thinking.Fail("type", "thinking.type must be enabled, adaptive, between_tools or disabled.")
 	}
 	x.ignoreRest(thinking)
-}
-
-// effortOf returns the reasoning effort that corresponds to a budget of thinking tokens.
-func effortOf(budget int64) string {
-	switch {
-	case budget < 8192:
-		return "low"
-	case budget < 16384:
-		return "medium"
-	}
-	return "high"
 }

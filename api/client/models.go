@@ -26,6 +26,8 @@ type Model struct {
 	// Unpriced means that no price is known for the model. A call is charged by the cost or the model
 	// that its response names, or else the default price.
 	Unpriced bool `json:"unpriced,omitempty"`
+	// Replaces is the retired model in whose place this one serves the automatic tiers, or "".
+	Replaces string `json:"replaces,omitempty"`
 	// Price is nil if the node doesn't report it.
 	Price *ListPrice `json:"price,omitempty"`
 }

@@ -192,7 +192,7 @@ func (c *Chat) decodeSampling(o *object) {
 	c.req.FrequencyPenalty, c.req.PresencePenalty = draft.Penalty(o, "frequency_penalty"), draft.Penalty(o, "presence_penalty")
 	o.Into("top_k", &c.req.TopK)
 	o.Into("seed", &c.req.Seed)
-	c.req.ReasoningEffort = o.Text("reasoning_effort")
+	c.decodeEffort(o)
 	c.decodeStop(o)
 }
 

@@ -170,17 +170,22 @@ func (d *inputDecoder) content(o *object, member string, m *draft.Message, phase
 		m.AddText(o.Text(member), phase)
 		return
 	}
+
+	var said string // by the latest text part
 	for _, part := range o.Objects(member) {
 		switch kind := part.Text("type"); kind {
 		case "input_text", "output_text", "text":
 			if part.Kind("text") == 0 {
 				part.Fail("text", "%s is missing.", part.Name("text"))
 			}
-			m.AddText(part.Text("text"), phase)
+			said = part.Text("text")
+			m.AddText(said, phase)
 			d.hint(part, "annotations", "[]")
 			d.hint(part, "logprobs", "[]")
 		case "refusal":
-			m.AddText(part.Text("refusal"), phase)
+			if refusal := part.Text("refusal"); refusal != said { // the node's own answers have it twice
+				m.AddText(refusal, phase)
+			}
 		case "input_image", "input_file":
 			if m.Role != "user" && m.Role != "tool" {
 				part.Fail("type", "Images and files are only allowed in user messages and tool outputs.")

@@ -66,6 +66,7 @@ type textItem struct {
 	deltaEvent string
 	all        *strings.Builder // output.said or output.thought
 	start      int              // where the item's text begins in all
+	refusal    bool             // the text says why the model declines to answer
 }
 
 // json returns the item with the given part, which may be nil. Only reasoning has a state.
@@ -157,9 +158,25 @@ func (x *exchange) closeItem(status string, state *model.VendorState) {
 		part = it.part(quoted)
 		x.event(it.textEvent+"done", it.place, `,"text":`, quoted, it.eventEnd)
 		x.event(it.partEvent+"done", it.place, `,"part":`, part, "")
+		if it.refusal {
+			part = slices.Concat(part, []byte(","), x.refusalPart(it, quoted))
+		}
 	}
 	x.output.open = nil
 	x.addItem(it.json(status, part, state))
+}
+
+// refusalPart adds the events of a message's second part, which repeats its text as a refusal, and
+// returns that part. Released clients read a refusal from the first one.
+func (x *exchange) refusalPart(it *textItem, quoted []byte) []byte {
+	place := append(x.placeOf(it.id), `,"content_index":1`...)
+	part := slices.Concat([]byte(`{"type":"refusal","refusal":`), quoted, []byte("}"))
+
+	x.event(it.partEvent+"added", place, `,"part":`, []byte(`{"type":"refusal","refusal":""}`), "")
+	x.event("response.refusal.delta", place, `,"delta":`, quoted, "")
+	x.event("response.refusal.done", place, `,"refusal":`, quoted, "")
+	x.event(it.partEvent+"done", place, `,"part":`, part, "")
+	return part
 }
 
 func (x *exchange) addItem(item []byte) {
@@ -204,6 +221,9 @@ func (x *exchange) finish(r *model.ChatResult) {
 		x.addParts(m, status)
 	case said != "" || !begun && len(m.ToolCalls)+o.remarks == 0: // without any message, clients would ask again
 		x.addText(messageKind, said)
+	}
+	if o.open != nil && o.open.textKind == messageKind {
+		o.open.refusal = m.Refused
 	}
 	if o.open == nil || o.open.textKind == messageKind {
 		x.closeItem(status, nil)

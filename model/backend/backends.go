@@ -138,6 +138,9 @@ func (b *Backends) start(r Record, raw []byte) (*opened, error) {
 	}
 	o := &opened{Record: r, raw: bytes.Clone(raw), close: func() {}}
 	o.ConnectedBackend = model.ConnectedBackend{Provider: b.o.Wrap(p), Complete: b.completer(&r), Tenants: r.Tenants, Exclusive: r.Exclusive}
+	o.Successors = func(listed []model.Info, retired string) ([]model.Info, bool) {
+		return r.rank(listed, b.o.Known).successors(retired)
+	}
 	if c, ok := p.(interface{ Close() }); ok {
 		o.close = c.Close
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/model"
 )
@@ -12,10 +13,16 @@ import (
 // Known returns what a public list says about a model of a kind of backend.
 type Known func(kind, model string) (model.Info, bool)
 
-// complete adds to a backend's list of models what is known about them otherwise, and moves those to the front that serve the tiers unless
-// somebody decides otherwise. A server knows its limits best; the operator wins in any case. While there is no list, it consists of the
-// models that are known without asking.
+// complete returns a backend's models with all that is known about them. The chat model that serves the
+// automatic tiers is the first.
 func (r *Record) complete(listed []model.Info, known Known) []model.Info {
+	return r.rank(listed, known).automaticFirst()
+}
+
+// rank adds to a backend's list of models what is known about them otherwise.
+// A server knows its limits best; the operator wins in any case. While there is no list, it consists of the
+// models that are known without asking.
+func (r *Record) rank(listed []model.Info, known Known) ranking {
 	list := slices.Clone(listed)
 	add := func(name string, capabilities []string) {
 		if !slices.ContainsFunc(list, func(m model.Info) bool { return m.Named(name) }) {
@@ -46,18 +53,7 @@ func (r *Record) complete(listed []model.Info, known Known) []model.Info {
 			m.Capabilities = []string{model.OpChat}
 		}
 	}
-	small := kinds()[r.Kind].small
-	rank := func(m model.Info) int {
-		if elsewhere[m.Model] {
-			return len(small) + 1
-		}
-		if at := slices.IndexFunc(small, func(part string) bool { return strings.Contains(m.Model, part) }); at >= 0 {
-			return at
-		}
-		return len(small)
-	}
-	slices.SortStableFunc(list, func(a, b model.Info) int { return rank(a) - rank(b) })
-	return list
+	return ranking{record: r, list: list, elsewhere: elsewhere, today: time.Now().UTC().Format(time.DateOnly)}
 }
 
 // maxOutput returns the output limit that a public list has for a model, or 0.
@@ -79,6 +75,7 @@ func fill(m *model.Info, k model.Info) {
 	}
 	m.ContextWindowTokens = cmp.Or(m.ContextWindowTokens, k.ContextWindowTokens)
 	m.MaxOutputTokens = cmp.Or(m.MaxOutputTokens, k.MaxOutputTokens)
+	m.Shutdown = cmp.Or(m.Shutdown, k.Shutdown)
 }
 
 func (s Settings) apply(m *model.Info) {

@@ -84,7 +84,7 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 		return nil, 0, err
 	}
 	unlisted := b.unlistedWarnings(ctx, rec, models)
-	rec.First = firstOf(b.completer(rec)(models))
+	rec.First = b.firstAfterPut(rec, old, models)
 	args := putArgs{By: actor.ForTenant(), Record: *rec, Tenants: tenants, Owners: owners}
 	done, index, err := b.o.Commands.put.Do(ctx, b.o.Store, id.New(id.Command), args)
 	if err != nil {
@@ -95,6 +95,22 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	d.OtherTenants = others
 	warnings = slices.Concat(said, moved, warnings, unlisted, rec.extraBodyWarnings(old))
 	return &Connection{Description: d, Warnings: warnings, New: done.New}, index, nil
+}
+
+// firstAfterPut returns the automatic models of a backend that is put. One that keeps its server keeps them.
+func (b *Backends) firstAfterPut(rec, old *Record, listed []model.Info) []First {
+	if old == nil || old.Kind != rec.Kind || !sameServer(old.URL, rec.URL) {
+		return firstOf(rec.rank(listed, b.o.Known).bestFirst())
+	}
+
+	kept := *rec
+	kept.First = old.First
+	ranked := kept.rank(listed, b.o.Known)
+	if listed == nil { // the former models would stand for the list
+		ranked = rec.rank(nil, b.o.Known)
+		ranked.record = &kept
+	}
+	return firstOf(ranked.automaticFirst())
 }
 
 // free returns an error if a name belongs to a backend that isn't connected but part of this node.

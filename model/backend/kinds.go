@@ -17,28 +17,25 @@ type kind struct {
 	// url is the base URL if the operator gives none; "" if there is none that fits most people. REGION stands for the region.
 	url     string
 	example string
-	// small are parts of the names of models that are cheap and quick, best first. The first match serves the tiers for which nothing
-	// is decided.
-	small []string
-	build func(transport.Options, *Record) (model.Provider, error)
+	build   func(transport.Options, *Record) (model.Provider, error)
 }
 
 func kinds() map[string]kind {
 	return map[string]kind{
-		"openai":     {url: "https://api.openai.com/v1", small: []string{"gpt-5.1", "gpt-5-mini", "gpt-4.1-mini", "gpt-4o"}, build: openAI},
+		"openai":     {url: "https://api.openai.com/v1", build: openAI},
 		"azure":      {example: "https://NAME.openai.azure.com/openai/v1", build: openAI},
-		"gemini":     {url: "https://generativelanguage.googleapis.com/v1beta/openai", small: []string{"gemini-3-flash", "gemini-2.5-flash"}, build: openAI},
-		"mistral":    {url: "https://api.mistral.ai/v1", small: []string{"mistral-medium-latest", "mistral-small-latest", "mistral-large-latest"}, build: openAI},
-		"deepseek":   {url: "https://api.deepseek.com", small: []string{"deepseek-chat"}, build: openAI},
-		"xai":        {url: "https://api.x.ai/v1", small: []string{"grok-4-fast", "grok-4"}, build: openAI},
-		"groq":       {url: "https://api.groq.com/openai/v1", small: []string{"llama-3.3-70b", "gpt-oss-120b"}, build: openAI},
-		"openrouter": {url: "https://openrouter.ai/api/v1", small: []string{"openrouter/auto"}, build: openAI},
-		"together":   {url: "https://api.together.xyz/v1", small: []string{"Llama-3.3-70B-Instruct-Turbo"}, build: openAI},
+		"gemini":     {url: "https://generativelanguage.googleapis.com/v1beta/openai", build: openAI},
+		"mistral":    {url: "https://api.mistral.ai/v1", build: openAI},
+		"deepseek":   {url: "https://api.deepseek.com", build: openAI},
+		"xai":        {url: "https://api.x.ai/v1", build: openAI},
+		"groq":       {url: "https://api.groq.com/openai/v1", build: openAI},
+		"openrouter": {url: "https://openrouter.ai/api/v1", build: openAI},
+		"together":   {url: "https://api.together.xyz/v1", build: openAI},
 		"vllm":       {url: "http://127.0.0.1:8000/v1", build: openAI},
 		"llamacpp":   {url: "http://127.0.0.1:8080/v1", build: openAI},
 		"lmstudio":   {url: "http://127.0.0.1:1234/v1", build: openAI},
-		"anthropic":  {url: "https://api.anthropic.com", small: []string{"claude-sonnet", "claude-haiku", "claude-opus"}, build: anthropicMessages},
-		"bedrock":    {url: "https://bedrock-runtime.REGION.amazonaws.com", small: []string{"claude-sonnet", "nova-pro", "claude-haiku"}, build: converse},
+		"anthropic":  {url: "https://api.anthropic.com", build: anthropicMessages},
+		"bedrock":    {url: "https://bedrock-runtime.REGION.amazonaws.com", build: converse},
 		"ollama":     {url: "http://127.0.0.1:11434", build: ollamaChat},
 		"tgi":        {example: "http://127.0.0.1:3000/v1", build: openAI},
 	}

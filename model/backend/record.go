@@ -42,7 +42,8 @@ type Record struct {
 	// Tenants are those to which the backend belongs. If it is Exclusive, no other tenant can use it.
 	Tenants   []string `json:"tenants,omitempty"`
 	Exclusive bool     `json:"exclusive,omitempty"`
-	// First are the models that served the tiers when the backend was connected. They stand for its list while the server can't be asked.
+	// First are the models that served the tiers when the backend was connected. They stand for its list while
+	// the server can't be asked, and the chat model stays the automatic one (see ranking.automatic).
 	First     []First   `json:"first,omitempty"`
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`

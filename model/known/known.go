@@ -21,9 +21,11 @@ type Entry struct {
 	// Capabilities are chat, embed, or none for models that the services offer only in other ways.
 	Capabilities []string `json:"capabilities"`
 	// Context is the maximum number of input tokens, and Output that of output tokens; 0 means unknown.
-	Context int64        `json:"context,omitempty"`
-	Output  int64        `json:"output,omitempty"`
-	Price   *meter.Price `json:"price,omitempty"`
+	Context int64 `json:"context,omitempty"`
+	Output  int64 `json:"output,omitempty"`
+	// Shutdown is the day on which the service retires the model, as YYYY-MM-DD, or "".
+	Shutdown string       `json:"shutdown,omitempty"`
+	Price    *meter.Price `json:"price,omitempty"`
 }
 
 // entries returns the list, by kind/model as written by key. It is decoded when it is first needed.
@@ -43,7 +45,7 @@ var entries = sync.OnceValue(func() map[string]Entry {
 // are not in the list, because their limits depend on how they were started.
 func Info(kind, name string) (model.Info, bool) {
 	e, ok := find(kind, name)
-	return model.Info{Capabilities: e.Capabilities, ContextWindowTokens: e.Context, MaxOutputTokens: e.Output}, ok
+	return model.Info{Capabilities: e.Capabilities, ContextWindowTokens: e.Context, MaxOutputTokens: e.Output, Shutdown: e.Shutdown}, ok
 }
 
 // Price returns the list price of a model of a backend of this kind. Servers on one's own machines cost nothing.

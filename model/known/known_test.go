@@ -28,9 +28,9 @@ func TestKnown(t *testing.T) {
 		{"openai", "anthropic/claude-sonnet-4.5", 200_000, 64_000, 3},
 		{"azure", "gpt-4o", 128_000, 16_384, 2.5},
 		{"anthropic", "claude-sonnet-4-5-20250929", 200_000, 64_000, 3},
-		{"gemini", "models/gemini-2.5-pro", 1_048_576, 65_535, 1.25},
+		{"gemini", "models/gemini-2.5-pro", 1_048_576, 65_536, 1.25},
 		{"gemini", "gemini-3.1-pro", 1_048_576, 65_536, 2},
-		{"mistral", "mistral-medium-2099", 131_072, 0, 1.5},
+		{"mistral", "mistral-medium-2099", 262_144, 0, 1.5},
 		{"openrouter", "x-ai/grok-3", 131_072, 0, 3},
 		{"bedrock", "eu.anthropic.claude-sonnet-4-5-20250929-v1:0", 200_000, 64_000, 3.3},
 		{"bedrock", "sa.anthropic.claude-sonnet-4-5-20250929-v1:0", 200_000, 64_000, 3},
@@ -39,12 +39,12 @@ func TestKnown(t *testing.T) {
 		{"bedrock", "eu.anthropic.claude-sonnet-5-5", 1_000_000, 128_000, 2.2},
 		{"bedrock", "global.anthropic.claude-sonnet-5", 1_000_000, 128_000, 2},
 		{"openrouter", "anthropic/claude-sonnet-5.5", 1_000_000, 128_000, 2},
-		{"azure", "gpt-5.5", 1_000_000, 128_000, 5},
-		{"openai", "gpt-6-luna", 1_050_000, 128_000, 0.1},
+		{"azure", "gpt-5.5", 922_000, 128_000, 5},
+		{"openai", "gpt-6-luna", 922_000, 128_000, 0.1},
 		{"dashscope", "qwen3-max", 258_048, 65_536, 1.2},
 		{"anthropic", "claude-sonnet-5-6", 1_000_000, 128_000, 2},
 		{"bedrock", "us.anthropic.claude-opus-5-6", 1_000_000, 128_000, 4.4},
-		{"azure", "gpt-6.2-sol", 1_050_000, 128_000, 2},
+		{"azure", "gpt-6.2-sol", 922_000, 128_000, 2},
 	} {
 		m, ok := known.Info(c.kind, c.name)
 		if !ok || m.ContextWindowTokens != c.context || m.MaxOutputTokens != c.output || !slices.Equal(m.Capabilities, []string{"chat"}) {

@@ -18,11 +18,18 @@ func (m *Meter) Cost(backend, name string, u model.Usage) (int64, bool) {
 	return p.cost(u), known
 }
 
-// BilledCost returns the cost of a call that has been made. If the requested model has no price, the
-// response decides. known is false if the result is only an estimate.
+// BilledCost returns the cost of a call that has been made. The operator's prices come first, then the
+// cost that the response reports, and then public prices. known is false if the result is only an estimate.
 func (m *Meter) BilledCost(backend, name string, u model.Usage, b model.Billing) (nusd int64, known bool) {
+	if p, listed := m.listedPrice(backend, name); listed {
+		return p.cost(u), true
+	}
+
+	// The report of an answer that has ended early may be of only a part of the call.
+	usable := b.CostNUSD != nil && !u.Estimated && plausible(*b.CostNUSD, u)
+
 	p, known := m.price(backend, name)
-	if known {
+	if known && !usable {
 		return p.cost(u), true
 	}
 
@@ -35,7 +42,7 @@ func (m *Meter) BilledCost(backend, name string, u model.Usage, b model.Billing)
 	switch {
 	case listed || b.CostNUSD == nil:
 		return p.cost(u), known
-	case u.Estimated || !plausible(*b.CostNUSD, u): // the report may be of only a part of the call
+	case !usable:
 		return p.cost(u), false
 	}
 	return *b.CostNUSD, true

@@ -2097,6 +2097,7 @@ components:
           properties:
             input_usd_per_million: {type: number, minimum: 0}
             output_usd_per_million: {type: number, minimum: 0}
+        replaces: {type: string, description: "The full name of the retired model in whose place this one serves the automatic tiers at the node that responds."}
         unpriced: {type: boolean, description: "True if no price is known for the model. A call is charged by the cost or the model that its response names, or else the default price."}
         tiers:
           type: array

@@ -84,8 +84,7 @@ func (r *genaiRate) above(tokens int64) *float64 {
 }
 
 // request returns the prices that hold on a day. Of prices by the time of day, the list has the full one last.
-// since is the day of their latest change, if the list says.
-func (m *genaiModel) request(day time.Time) (r meter.ModelPriceRequest, since string, err error) {
+func (m *genaiModel) request(day time.Time) (r meter.ModelPriceRequest, err error) {
 	var all []struct {
 		Constraint struct {
 			Start string `json:"start_date"`
@@ -97,12 +96,12 @@ func (m *genaiModel) request(day time.Time) (r meter.ModelPriceRequest, since st
 		raw = fmt.Appendf(nil, `[{"prices":%s}]`, raw)
 	}
 	if err := json.Unmarshal(raw, &all); err != nil {
-		return r, "", fmt.Errorf("%s: %w", m.ID, err)
+		return r, fmt.Errorf("%s: %w", m.ID, err)
 	}
 	var p genaiPrices
 	for _, dated := range all {
 		if dated.Constraint.Start <= day.Format(time.DateOnly) {
-			p, since = dated.Prices, max(since, dated.Constraint.Start)
+			p = dated.Prices
 		}
 	}
 	if p.Input != nil && p.Write != nil && p.Write.Base < p.Input.Base { // only the storage, which comes on top
@@ -116,7 +115,7 @@ func (m *genaiModel) request(day time.Time) (r meter.ModelPriceRequest, since st
 			r.Long = append(r.Long, meter.LongPriceRequest{AboveTokens: t.Start, Rates: rates(t.Start)})
 		}
 	}
-	return r, since, nil
+	return r, nil
 }
 
 // genaiKinds returns the kinds of backends by the list's names of providers. Its lists for other
@@ -165,25 +164,10 @@ func isVersioned(name string) bool {
 	return ok && strings.Contains(name, "claude") && !snapshot.MatchString(bare)
 }
 
-// genaiPrice is a price of the list. Many of its entries are older than LiteLLM's; current is set for
-// those of the providers that it follows closely, and for those with a later date.
+// genaiPrice is a price of the list.
 type genaiPrice struct {
 	*meter.Price
-	current bool
 	context int64 // 0 if LiteLLM's is to be trusted more
-}
-
-// isCurrent reports whether the list follows a model closely. It does so for recent versions of Claude
-// at resellers too.
-func (m *genaiModel) isCurrent(kind string) bool {
-	switch kind {
-	case "openai", "anthropic", "gemini":
-		return true
-	case "bedrock":
-		return isVersioned(m.ID)
-	}
-	coversLongInputs := m.Context >= 1_000_000
-	return kind == "openrouter" && strings.HasPrefix(m.ID, "anthropic/") && coversLongInputs
 }
 
 // latest returns what the list says of the model with the key k. The lists disagree about the
@@ -196,8 +180,8 @@ func latest(prices map[string]*genaiPrice, k string) *genaiPrice {
 	return p
 }
 
-// addGenAI adds the models of genai-prices, and updates the prices and contexts of those that are known as of baseDate.
-func (l list) addGenAI(raw []byte, baseDate string, day time.Time) error {
+// addGenAI adds the models of genai-prices, and completes the prices and contexts of LiteLLM's.
+func (l list) addGenAI(raw []byte, day time.Time) error {
 	var providers []struct {
 		ID     string       `json:"id"`
 		Models []genaiModel `json:"models"`
@@ -212,14 +196,14 @@ func (l list) addGenAI(raw []byte, baseDate string, day time.Time) error {
 			if kind == "" || !m.wanted(kind) {
 				continue
 			}
-			request, since, err := m.request(day)
+			request, err := m.request(day)
 			if err != nil {
 				return err
 			}
 			if request.Input == nil || request.Output == nil && !strings.Contains(m.ID, "embed") {
 				continue
 			}
-			price := &genaiPrice{current: since > baseDate || m.isCurrent(kind)}
+			price := &genaiPrice{}
 			if kind == "anthropic" || kind == "bedrock" { // an entry of OpenAI also stands for variants with less context
 				price.context = m.Context
 			}
@@ -242,7 +226,7 @@ func (l list) addGenAI(raw []byte, baseDate string, day time.Time) error {
 			continue
 		}
 
-		m.update(p.Price, p.current)
+		m.update(p.Price)
 		if m.Context > 0 && p.context >= 2*m.Context { // a smaller difference is the output, which LiteLLM leaves out
 			m.Context = p.context
 		}

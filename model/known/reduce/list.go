@@ -3,11 +3,9 @@ package main
 import (
 	"cmp"
 	"encoding/json"
-	"os"
-	"path/filepath"
+	"fmt"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/known"
@@ -43,53 +41,41 @@ func (l list) add(name string, context int64, price *meter.Price) *named {
 	return m
 }
 
-// update replaces a price by one that is current, or by one that only adds the prices of the cache.
-func (m *named) update(p *meter.Price, current bool) {
+// update takes the price p of genai-prices if the model has none, or if p only adds the prices of the cache.
+func (m *named) update(p *meter.Price) {
 	old := m.Price
-	switch {
-	case old == nil:
-	case old.InputNUSD != p.InputNUSD || old.OutputNUSD != p.OutputNUSD:
-		if !current {
-			return
-		}
-	case p.CachedInputNUSD == p.InputNUSD, !current && (old.CachedInputNUSD != old.InputNUSD || len(old.Long) > 0):
+	if old == nil {
+		m.Price = p
 		return
 	}
-	m.Price = p
+
+	same := old.InputNUSD == p.InputNUSD && old.OutputNUSD == p.OutputNUSD
+	plain := old.CachedInputNUSD == old.InputNUSD && old.CacheWriteNUSD == nil && len(old.Long) == 0
+	if same && plain {
+		m.Price = p
+	}
 }
 
-// addCatwalk adds the newest models of Anthropic and OpenAI, and output limits, which genai-prices lacks.
-func (l list) addCatwalk(dir string, day time.Time) error {
-	for _, kind := range []string{"anthropic", "openai"} {
-		raw, err := os.ReadFile(filepath.Join(dir, kind+".json"))
-		if err != nil {
-			return err
+// addPrevious adds what only the previous models.json has. The lists drop a model that a service may
+// still serve, and the exchange of a retired model needs its last price.
+func (l list) addPrevious(raw []byte) error {
+	var previous map[string]known.Entry
+	if err := json.Unmarshal(raw, &previous); err != nil {
+		return fmt.Errorf("the previous list: %w", err)
+	}
+
+	for name, old := range previous {
+		m := l[key(name)]
+		if m == nil {
+			l[key(name)] = &named{name, old}
+			continue
 		}
-		var provider struct {
-			Models []struct {
-				ID      string  `json:"id"`
-				Input   float64 `json:"cost_per_1m_in"`
-				Output  float64 `json:"cost_per_1m_out"`
-				Write   float64 `json:"cost_per_1m_in_cached"`
-				Read    float64 `json:"cost_per_1m_out_cached"`
-				Context int64   `json:"context_window"`
-				Limit   int64   `json:"default_max_tokens"`
-			} `json:"models"`
-		}
-		if err := json.Unmarshal(raw, &provider); err != nil {
-			return err
-		}
-		for _, c := range provider.Models {
-			rates := meter.Rates{Input: &c.Input, Output: &c.Output, CachedInput: new(cmp.Or(c.Read, c.Input))}
-			if c.Write > c.Input {
-				rates.CacheWrite = &c.Write
-			}
-			price, err := priceOf(kind+"/"+c.ID, meter.ModelPriceRequest{Rates: rates}, day)
-			if err != nil {
-				return err
-			}
-			m := l.add(kind+"/"+c.ID, c.Context, price)
-			m.Output = cmp.Or(m.Output, c.Limit)
+
+		m.Price = cmp.Or(m.Price, old.Price)
+		m.Context = cmp.Or(m.Context, old.Context)
+		m.Shutdown = cmp.Or(m.Shutdown, old.Shutdown)
+		if old.Output < m.Context {
+			m.Output = cmp.Or(m.Output, old.Output)
 		}
 	}
 	return nil

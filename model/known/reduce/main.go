@@ -1,10 +1,10 @@
-// Command reduce makes models.json of package known from copies of three public lists. SOURCE.md of
-// that package says where to get them.
+// Command reduce renews models.json of package known from copies of two public lists. "make models"
+// gets them, and runs it.
 //
-//	go run ./model/known/reduce -litellm FILE -litellm-date DAY -genai FILE -catwalk DIRECTORY -date DAY
+//	go run ./model/known/reduce -litellm FILE -genai FILE -date DAY
 //
 // Only models that can chat or embed are kept, of the services that can be connected by name or that
-// offer models of their own, unless they are deprecated.
+// offer models of their own. A model that the lists no longer have keeps its last entry.
 package main
 
 import (
@@ -41,21 +41,20 @@ type entry struct {
 	Deprecated string   `json:"deprecation_date"`
 }
 
-// sources are the paths of the lists, and their days as YYYY-MM-DD.
-type sources struct{ litellm, litellmDate, genai, catwalk, date string }
+// sources are the paths of the lists and of the file to renew, and the day as YYYY-MM-DD.
+type sources struct{ litellm, genai, previous, date string }
 
 func main() {
 	var s sources
 	flag.StringVar(&s.litellm, "litellm", "", "LiteLLM's model_prices_and_context_window.json")
-	flag.StringVar(&s.litellmDate, "litellm-date", "", "day of that list, as YYYY-MM-DD")
 	flag.StringVar(&s.genai, "genai", "", "the data of genai-prices, as JSON")
-	flag.StringVar(&s.catwalk, "catwalk", "", "Catwalk's directory internal/providers/configs")
 	flag.StringVar(&s.date, "date", "", "day on which the prices hold, as YYYY-MM-DD")
-	to := flag.String("to", "model/known/models.json", "the file to write")
+	flag.StringVar(&s.previous, "to", "model/known/models.json", "the file to renew")
 	flag.Parse()
+
 	models, err := s.read()
 	if err == nil {
-		err = models.write(*to)
+		err = models.write(s.previous)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "reduce:", err)
@@ -66,23 +65,25 @@ func main() {
 func (s sources) read() (list, error) {
 	litellm, err1 := os.ReadFile(s.litellm)
 	genai, err2 := os.ReadFile(s.genai)
-	litellmDay, err3 := time.Parse(time.DateOnly, s.litellmDate)
+	previous, err3 := os.ReadFile(s.previous)
 	day, err4 := time.Parse(time.DateOnly, s.date)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return nil, err
 	}
-	base, err := modelsOf(litellm, litellmDay)
+
+	base, err := modelsOf(litellm, day)
 	if err != nil {
 		return nil, err
 	}
+
 	models := list{}
 	for _, name := range slices.Sorted(maps.Keys(base)) {
 		models[key(name)] = &named{name, base[name]}
 	}
-	err = errors.Join(models.addGenAI(genai, s.litellmDate, day), models.addCatwalk(s.catwalk, day), models.addRecent(day))
-	if err != nil {
+	if err := errors.Join(models.addGenAI(genai, day), models.addPrevious(previous)); err != nil {
 		return nil, err
 	}
+
 	models.inherit()
 	return models, nil
 }
@@ -119,14 +120,16 @@ func modelsOf(raw []byte, day time.Time) (map[string]known.Entry, error) {
 		}
 		name := meter.PublicName(written, e.Provider)
 		capabilities, ok := e.capabilities()
-		if _, twice := listed[name]; !ok || twice && name != written || !wanted(name) || e.Deprecated != "" && e.Deprecated <= day.Format(time.DateOnly) {
+		_, listedAsSuch := listed[name]
+		duplicate := listedAsSuch && name != written
+		if !ok || duplicate || !wanted(name) {
 			continue
 		}
 		price, err := priceOf(written, e.ModelPriceRequest, day)
 		if err != nil {
 			return nil, err
 		}
-		k := known.Entry{Capabilities: capabilities, Context: int64(e.MaxInput), Price: price}
+		k := known.Entry{Capabilities: capabilities, Context: int64(e.MaxInput), Shutdown: e.Deprecated, Price: price}
 		if e.MaxOutput < e.MaxInput { // else it says nothing but that the context bounds both
 			k.Output = int64(e.MaxOutput)
 		}

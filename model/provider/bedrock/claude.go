@@ -82,7 +82,7 @@ func (r *request) tune(name string, req *model.ChatRequest, f quirks.Form) {
 	}
 	t := f.Tuning(req, claudeBound)
 	r.InferenceConfig.Temperature, r.InferenceConfig.TopP, r.dropped = t.Temperature, t.TopP, r.dropped|t.Dropped
-	if t.Thinking != nil || t.TopK != nil {
+	if t.Thinking != nil || t.TopK != nil || t.Effort != "" {
 		r.Additional = &claudeFields{Thinking: t.Thinking, TopK: t.TopK}
 		r.Additional.Output.Effort = t.Effort
 	}

@@ -188,6 +188,9 @@ func (b *builder) add(m *message, whole bool) []model.ToolCallDelta {
 			b.callMore = append(b.callMore, nil)
 		}
 		call := &b.calls[at]
+		if len(call.Arguments) == 0 && c.Function.Arguments == "null" { // so that a streaming client gets an object too
+			c.Function.Arguments = "{}"
+		}
 		piece := model.ToolCallDelta{Index: at, Arguments: string(c.Function.Arguments)}
 		if call.Name == "" && c.Function.Name != "" {
 			if call.ID = c.ID; call.ID == "" {
@@ -296,7 +299,7 @@ func (b *builder) response() (*model.ChatResponse, error) {
 			return b.partial(), b.client.Odd("a tool call without a name")
 		}
 		cutOff := i == len(b.calls)-1 && turns.FinishReason(reason, true) == "length"
-		if len(bytes.TrimSpace(b.calls[i].Arguments)) == 0 && !cutOff {
+		if turns.NoArguments(b.calls[i].Arguments) && !cutOff {
 			b.calls[i].Arguments = json.RawMessage("{}")
 		}
 	}

@@ -39,8 +39,8 @@ type dialect struct {
 	// thoughts is where an assistant's message returns the model's thoughts. thoughtsAlways means that no message may lack it.
 	thoughts       string
 	thoughtsAlways bool
-	// returns lists the members of messages and tool calls that it takes from a client, which may have them from another service; nil means
-	// all.
+	// returns lists the members of messages and tool calls that it takes, beside its own thoughts; nil means all. A service
+	// may refuse what it has sent itself, as Groq does with "channel".
 	returns []string
 	// signature stands for that of a tool call which another vendor's model made.
 	signature string
@@ -48,6 +48,8 @@ type dialect struct {
 	alternates bool
 	// schemas says whose rules for JSON Schemas it has.
 	schemas schema.Vendor
+	// thinkingSwitch means that the effort "none" is sent as the parameter thinking.
+	thinkingSwitch bool
 	// noNamedChoice means that tool_choice can't name a tool.
 	noNamedChoice bool
 	// oneSystem means that the templates of its models may allow only one system message, at the beginning.
@@ -123,6 +125,7 @@ func dialects() []dialect {
 		{
 			name: "deepseek", hosts: []string{"api.deepseek.com"}, owner: "deepseek", thoughts: reasoningContent, thoughtsAlways: true,
 			returns: []string{reasoningContent}, formats: []string{"json_object"}, lacks: hosted, joinsTexts: true, hoistsSystem: true,
+			thinkingSwitch: true,
 		},
 		{
 			name: "xai", hosts: []string{"api.x.ai"}, owner: "xai", bound: "max_completion_tokens", thoughts: reasoningContent, returns: []string{reasoningContent},

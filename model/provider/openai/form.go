@@ -166,7 +166,7 @@ func (f form) learnUnsupported(said refused, body *chatRequest) (form, bool) {
 		f.effortNone = true // it is the model's default effort that is refused
 		return f, true
 	}
-	for _, param := range optional {
+	for _, param := range slices.Concat(optional, body.returnedMembers()) {
 		if said.names(param) && !f.without[param] {
 			return f.omit(param)
 		}
@@ -233,6 +233,18 @@ func (r refused) any(words []string) bool {
 }
 
 func (r refused) names(param string) bool { return r.param == param || mentions(r.text, param) }
+
+// returnedMembers returns the names of what the messages and their tool calls return to the service, sorted.
+func (r *chatRequest) returnedMembers() []string {
+	all := Members{}
+	for _, m := range r.Messages {
+		maps.Copy(all, m.More)
+		for _, call := range m.ToolCalls {
+			maps.Copy(all, call.More)
+		}
+	}
+	return slices.Sorted(maps.Keys(all))
+}
 
 // bound returns the limit on the output, with the name of its parameter.
 func (r *chatRequest) bound() (int64, string) {

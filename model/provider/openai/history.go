@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -109,7 +110,8 @@ func (d *dialect) addAssistant(cache *memo.Memo, sent *sentMessage, m *model.Mes
 	for i, c := range m.ToolCalls {
 		called := calledFunction{c.Name, quotedArguments(cache, c.Arguments)}
 		call := sentCall{ID: d.id(c.ID), Type: "function", Function: called, More: s.Calls[c.ID]}
-		if d.signature != "" && i == 0 && call.More == nil {
+		maps.DeleteFunc(call.More, func(name string, _ json.RawMessage) bool { return !has(name) })
+		if d.signature != "" && i == 0 && len(call.More) == 0 {
 			call.More = Members{"extra_content": encode(map[string]any{"google": map[string]any{"thought_signature": d.signature}})}
 		}
 		sent.ToolCalls = append(sent.ToolCalls, call)
@@ -170,7 +172,7 @@ func quotedArguments(cache *memo.Memo, arguments json.RawMessage) jsonbody.Encod
 func asObject(arguments json.RawMessage) []byte {
 	arguments = bytes.TrimSpace(arguments)
 	switch {
-	case len(arguments) == 0:
+	case turns.NoArguments(arguments):
 		return []byte("{}")
 	case arguments[0] == '{' && rawjson.Valid(arguments):
 		return arguments

@@ -2,6 +2,7 @@ package openai
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,6 +26,10 @@ type listed struct {
 	ID      string `json:"id"`
 	OwnedBy string `json:"owned_by"`
 	Created int64  `json:"created"`
+
+	ShutdownDate   text `json:"shutdown_date"`   // OpenAI
+	Deprecation    text `json:"deprecation"`     // Mistral
+	ExpirationDate text `json:"expiration_date"` // OpenRouter
 
 	MaxModelLen      int64  `json:"max_model_len"`      // vLLM
 	ContextLength    int64  `json:"context_length"`     // OpenRouter, Together
@@ -113,9 +118,19 @@ func (p *Provider) infos(answer modelList) []model.Info {
 			ContextWindowTokens: max(m.MaxModelLen, m.ContextLength, m.ContextWindow, m.MaxContextLength, m.Meta.Context, 0),
 			MaxOutputTokens:     max(m.MaxCompletion, m.TopProvider.MaxCompletion, 0),
 			UnsupportedInputs:   unsupported,
+			Shutdown:            m.shutdown(),
 		})
 	}
 	return list
+}
+
+// shutdown returns the day on which the server retires the model, or "".
+func (m *listed) shutdown() string {
+	day, _, _ := strings.Cut(string(cmp.Or(m.ShutdownDate, m.Deprecation, m.ExpirationDate)), "T")
+	if _, err := time.Parse(time.DateOnly, day); err != nil {
+		return ""
+	}
+	return day
 }
 
 // llamaCppOwner is the owner of all models in the list of a llama.cpp server.

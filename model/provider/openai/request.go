@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/params"
+	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/schema"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
@@ -27,27 +28,28 @@ type offeredTool struct {
 }
 
 type chatRequest struct {
-	Model               string          `json:"model"`
-	Messages            []sentMessage   `json:"messages"`
-	Tools               []offeredTool   `json:"tools,omitempty"`
-	ToolChoice          any             `json:"tool_choice,omitempty"`
-	ParallelToolCalls   *bool           `json:"parallel_tool_calls,omitempty"`
-	Temperature         *float64        `json:"temperature,omitempty"`
-	TopP                *float64        `json:"top_p,omitempty"`
-	TopK                *int64          `json:"top_k,omitempty"`
-	FrequencyPenalty    *float64        `json:"frequency_penalty,omitempty"`
-	PresencePenalty     *float64        `json:"presence_penalty,omitempty"`
-	Verbosity           string          `json:"verbosity,omitempty"`
-	PromptCacheKey      string          `json:"prompt_cache_key,omitempty"`
-	MaxTokens           *int64          `json:"max_tokens,omitempty"`
-	MaxCompletionTokens *int64          `json:"max_completion_tokens,omitempty"`
-	ReasoningEffort     string          `json:"reasoning_effort,omitempty"`
-	Stop                []string        `json:"stop,omitempty"`
-	Seed                *int64          `json:"seed,omitempty"`
-	RandomSeed          *int64          `json:"random_seed,omitempty"`
-	ResponseFormat      json.RawMessage `json:"response_format,omitempty"`
-	Stream              bool            `json:"stream,omitempty"`
-	StreamOptions       *streamOptions  `json:"stream_options,omitempty"`
+	Model               string           `json:"model"`
+	Messages            []sentMessage    `json:"messages"`
+	Tools               []offeredTool    `json:"tools,omitempty"`
+	ToolChoice          any              `json:"tool_choice,omitempty"`
+	ParallelToolCalls   *bool            `json:"parallel_tool_calls,omitempty"`
+	Temperature         *float64         `json:"temperature,omitempty"`
+	TopP                *float64         `json:"top_p,omitempty"`
+	TopK                *int64           `json:"top_k,omitempty"`
+	FrequencyPenalty    *float64         `json:"frequency_penalty,omitempty"`
+	PresencePenalty     *float64         `json:"presence_penalty,omitempty"`
+	Verbosity           string           `json:"verbosity,omitempty"`
+	PromptCacheKey      string           `json:"prompt_cache_key,omitempty"`
+	MaxTokens           *int64           `json:"max_tokens,omitempty"`
+	MaxCompletionTokens *int64           `json:"max_completion_tokens,omitempty"`
+	ReasoningEffort     string           `json:"reasoning_effort,omitempty"`
+	Thinking            *quirks.Thinking `json:"thinking,omitempty"`
+	Stop                []string         `json:"stop,omitempty"`
+	Seed                *int64           `json:"seed,omitempty"`
+	RandomSeed          *int64           `json:"random_seed,omitempty"`
+	ResponseFormat      json.RawMessage  `json:"response_format,omitempty"`
+	Stream              bool             `json:"stream,omitempty"`
+	StreamOptions       *streamOptions   `json:"stream_options,omitempty"`
 
 	memo      *memo.Memo
 	longCache bool               // a cache mark has the long lifetime
@@ -83,6 +85,10 @@ func (d *dialect) newRequest(name string, req *model.ChatRequest, f form, stream
 		FrequencyPenalty: req.FrequencyPenalty, PresencePenalty: req.PresencePenalty,
 		ReasoningEffort: req.ReasoningEffort, Verbosity: req.Verbosity, PromptCacheKey: req.PromptCacheKey,
 		memo: req.Memo, tuned: req,
+	}
+	if d.thinkingSwitch && body.ReasoningEffort == "none" {
+		body.ReasoningEffort = ""
+		body.Thinking = &quirks.Thinking{Type: "disabled"}
 	}
 	req = d.withSystem(name, req, f)
 	if instruction := d.addFormat(body, req.ResponseFormat, f); instruction != "" && !req.FormatDescribed {

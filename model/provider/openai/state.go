@@ -102,14 +102,20 @@ func cachedState(cache *memo.Memo, v *model.VendorState) (s State, own bool) {
 // state returns what d wants back of a message. known is false if another vendor's model wrote it.
 func (d *dialect) state(cache *memo.Memo, m *model.Message) (s State, known bool) {
 	s, known = cachedState(cache, m.Vendor)
-	if !known || m.Vendor.Dialect == d.name {
-		return s, known
+	if !known {
+		return s, false
 	}
-	if m.Vendor.Dialect != FromClient && m.Vendor.Dialect != Compatible {
+
+	own := m.Vendor.Dialect == d.name
+	if !own && m.Vendor.Dialect != FromClient && m.Vendor.Dialect != Compatible {
 		return State{}, false
 	}
+
 	if d.returns != nil {
-		other := func(name string, _ json.RawMessage) bool { return !slices.Contains(d.returns, name) }
+		other := func(name string, _ json.RawMessage) bool {
+			ownThoughts := own && slices.Contains(thoughtMembers, name)
+			return !ownThoughts && !slices.Contains(d.returns, name)
+		}
 		maps.DeleteFunc(s.Message, other)
 		for _, call := range s.Calls {
 			maps.DeleteFunc(call, other)
@@ -117,6 +123,9 @@ func (d *dialect) state(cache *memo.Memo, m *model.Message) (s State, known bool
 	}
 	return s, true
 }
+
+// thoughtMembers are where services have thoughts. One that has sent such a member takes it back.
+var thoughtMembers = []string{reasoning, reasoningContent, reasoningDetails}
 
 // standard are the members that every message or tool call may have, and those that only an answer has.
 var standard = []string{
@@ -147,7 +156,7 @@ func (p pieces) joined() Members {
 }
 
 // whole are members whose last value counts; other texts continue from piece to piece.
-var whole = []string{"type", "id", "format", "signature", "thought_signature"}
+var whole = []string{"type", "id", "format", "signature", "thought_signature", "channel"}
 
 // joined puts the pieces of a value together: texts and lists continue, objects are merged, and of all else the last one counts.
 func joined(name string, list []json.RawMessage) json.RawMessage {

@@ -137,7 +137,11 @@ func (p *Provider) stream(resp *transport.Response, b *builder, sink func(model.
 	var chunk chatAnswer
 	for {
 		event, err := resp.Event()
-		if errors.Is(err, io.EOF) || err == nil && string(event.Data) == "[DONE]" { // some servers omit the latter
+		done := err == nil && string(event.Data) == "[DONE]"
+		if done && b.finish == "" && b.usage != nil { // Snowflake sends no finish reason
+			b.finish = "stop"
+		}
+		if done || errors.Is(err, io.EOF) { // some servers omit [DONE]
 			if b.finish == "" {
 				return p.client.Odd("a truncated response")
 			}

@@ -31,7 +31,9 @@ func (f Form) Thinking(req *model.ChatRequest, maxTokens int64) (t *Thinking, ef
 	switch {
 	case f.NotThinking, asked == "none" && !f.NoEffort:
 		return &Thinking{Type: "disabled"}, ""
-	case asked == "" || forced || f.NoEffort:
+	case req.EffortOnly && !f.NoEffort && !f.ThinkingBudget:
+		return nil, asked
+	case asked == "" || req.EffortOnly || forced || f.NoEffort:
 		return nil, ""
 	case !f.ThinkingBudget:
 		return &Thinking{Type: "adaptive"}, asked
@@ -72,9 +74,10 @@ func (f Form) Tuning(req *model.ChatRequest, maxTokens *int64) (t Tuning) {
 			}
 		}
 	}
+	noEffort := t.Thinking == nil && t.Effort == ""
 	t.Dropped = params.Penalties | params.Seed | params.Verbosity | params.CacheKey |
 		params.Temperature.If(t.Temperature == nil) | params.TopP.If(t.TopP == nil) | params.TopK.If(t.TopK == nil) |
-		params.Effort.If(t.Thinking == nil || f.NotThinking) | params.Summary.If(!t.Thinking.On() || f.NoDisplay) |
+		params.Effort.If(noEffort || f.NotThinking) | params.Summary.If(!t.Thinking.On() || f.NoDisplay) |
 		params.ToolChoice.If(f.NoForcedTool && req.ToolChoice != "none")
 	return t
 }

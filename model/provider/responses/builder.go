@@ -221,7 +221,8 @@ func (b *builder) complete(it *item, out *outputItem) error {
 
 func texts(parts []outputPart) (list []string) {
 	for _, p := range parts {
-		if text := p.Text + p.Refusal; text != "" {
+		repeated := p.Refusal != "" && slices.Contains(list, p.Refusal) // another node sends it as a text too
+		if text := p.Text + p.Refusal; text != "" && !repeated {
 			list = append(list, text)
 		}
 	}

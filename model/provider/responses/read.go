@@ -45,13 +45,14 @@ type outputPart struct {
 
 // event is an event of a stream. Members whose type depends on the event's are decoded later.
 type event struct {
-	Type     string          `json:"type"`
-	Index    *int            `json:"output_index"`
-	ItemID   string          `json:"item_id"`
-	Item     outputItem      `json:"item"`
-	Delta    json.RawMessage `json:"delta"`
-	Response json.RawMessage `json:"response"`
-	Error    json.RawMessage `json:"error"`
+	Type         string          `json:"type"`
+	Index        *int            `json:"output_index"`
+	ContentIndex int             `json:"content_index"`
+	ItemID       string          `json:"item_id"`
+	Item         outputItem      `json:"item"`
+	Delta        json.RawMessage `json:"delta"`
+	Response     json.RawMessage `json:"response"`
+	Error        json.RawMessage `json:"error"`
 }
 
 func (b *builder) readWhole(resp *transport.Response) error {
@@ -135,6 +136,9 @@ func (b *builder) apply(resp *transport.Response, e *event) error {
 		return b.delta(resp, messageType, e)
 	case "refusal.delta":
 		b.refused = true
+		if e.ContentIndex > 0 { // it may repeat the text, so the whole item decides
+			return nil
+		}
 		return b.delta(resp, messageType, e)
 	case "reasoning_text.delta", "reasoning_summary_text.delta":
 		return b.delta(resp, reasoningType, e)

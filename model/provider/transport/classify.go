@@ -72,6 +72,8 @@ var byWords = []struct {
 		"model not exist", "not a valid model", "invalid model (name|id)", "does not exist or you do not have access",
 		"access (to )?(the |this )?model", "model access", "model identifier", "on-demand throughput",
 	), NoModel},
+	// xAI's, DeepSeek's and OpenRouter's words. Later in a message, they may be a caller's that the server repeats.
+	{[]Kind{Invalid}, anyOf(`^model not found: `, `^the supported api model names are `, `^model \S+ does not exist$`), NoModel},
 	{[]Kind{Denied}, anyOf("marketplace", "use case details", "bedrock:invokemodel"), NoModel},
 	{[]Kind{Failed}, anyOf(
 		"input is not supported", "must not be empty", "requires --jinja", "failed to parse tool call arguments",
@@ -103,7 +105,8 @@ var tooLongWords = anyOf(
 	`(exceed\w*|longer than|larger than|greater than|over) (the |its |this )?(model's )?(max\w* |available |allowed )*context`,
 	`(prompt|input|messages?)( token)?( count| length| tokens)?( \(?\d+( tokens)?\)?)? (exceed|is longer than)`,
 	`context (length|window|size|limit) (\w+ )?exceeded`, `context the overflows`, `exceeded model token limit`,
-	`reduce the length of the (messages|prompt)`, `range of input length`, `exceeds the maximum number of tokens`,
+	`reduce the length of the (messages|prompt)`, `total length of all messages is too long`,
+	`range of input length`, `exceeds the maximum number of tokens`,
 	"`inputs` (tokens|must have less than)", `exceeds? max\w* message tokens`,
 	`context (length|window|size) (exceeds|has been exceeded)`, `(prompt|input) token (count of \d+ exceeds|limit exceeded)`,
 	`too many (tokens: total|total text bytes)`, `model_context_window_exceeded`, `(content|text|output)': string too long`,
@@ -159,7 +162,7 @@ func (f Failure) Classified() Failure {
 	for _, row := range byWords {
 		searched := text
 		if row.kind == NoModel { // which a caller's quoted text must not bring about
-			searched = quotations.ReplaceAllString(text, "")
+			searched = quotations.ReplaceAllString(text, "…")
 		}
 		if slices.Contains(row.from, f.Kind) && row.words.MatchString(searched) {
 			f.Kind = row.kind

@@ -1,6 +1,7 @@
 package turns
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"strings"
@@ -199,4 +200,11 @@ func FinishReason(stop string, calls bool) string {
 		return "tool_calls"
 	}
 	return "stop"
+}
+
+// NoArguments reports whether the arguments of a tool call are empty. Llama at Groq writes null for a
+// tool without parameters.
+func NoArguments(arguments []byte) bool {
+	arguments = bytes.TrimSpace(arguments)
+	return len(arguments) == 0 || string(arguments) == "null"
 }

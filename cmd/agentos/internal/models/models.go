@@ -2,6 +2,7 @@ package models
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -33,6 +34,7 @@ func modelsCommand(a *cli.App) *cobra.Command {
 
 func modelsListCommand(a *cli.App) *cobra.Command {
 	var unpriced, toolless []string
+	exchanged := map[string]string{} // the retired models, by their successors
 	list := cli.Listing[client.Model]{
 		Role: cli.RoleUser, Plural: "models", From: (*client.Client).Models,
 		Heads:  []string{"model", "backend", "capabilities", "context", "tiers"},
@@ -50,11 +52,18 @@ func modelsListCommand(a *cli.App) *cobra.Command {
 			if m.Unpriced && !slices.Contains(unpriced, cli.Escape(m.ID)) {
 				unpriced = append(unpriced, cli.Escape(m.ID))
 			}
+			if m.Replaces != "" {
+				exchanged[cli.Escape(m.ID)] = cli.Escape(m.Replaces)
+			}
 			if lacksTools(m) && !slices.Contains(toolless, cli.Escape(m.ID)) {
 				toolless = append(toolless, cli.Escape(m.ID))
 			}
 		},
 		Footer: func() {
+			for _, successor := range slices.Sorted(maps.Keys(exchanged)) {
+				a.Say("%s is retired, so %s serves the automatic tiers in its place; 'agentos models tier' chooses another model.",
+					exchanged[successor], successor)
+			}
 			if len(toolless) > 0 {
 				a.Say("warning: %s can't call tools, which agents with tools need.", strings.Join(toolless, ", "))
 			}

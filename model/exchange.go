@@ -1,0 +1,285 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// Services retire models, and may go on listing them. So if a backend reports that its automatic chat
+// model is unknown, the node asks that model itself, and then looks for a successor. Each node does so
+// on its own and stores nothing: the result ends with the provider, as when the backend is put again.
+
+const (
+	// inquiryTimeout limits an inquiry with all its probes.
+	inquiryTimeout = time.Minute
+	// inquireAgain is how long the result of an inquiry counts, so that callers can't multiply probes.
+	inquireAgain = 10 * time.Second
+	// maxSuccessors is how many models one inquiry tries.
+	maxSuccessors = 12
+	// maxPriceFactor is how many times the retired model's price a successor may cost.
+	maxPriceFactor = 2
+)
+
+// errExchanged is the cause of a call's error if its model has a successor now.
+var errExchanged = errors.New("model: the automatic model was exchanged")
+
+// exchange says which model serves a backend's automatic tiers in place of a retired one. It may be zero.
+type exchange struct {
+	// original is the first model that was retired. A successor may be retired in its turn.
+	original  Info
+	successor string
+	listed    []Info // the backend's models at that time
+}
+
+// apply returns a backend's models with the successor as the first chat model. The exchange is over if
+// the successor is gone, or if a model that the backend has added since is the first, as at Ollama.
+func (x exchange) apply(models []Info) []Info {
+	i := slices.IndexFunc(models, func(m Info) bool { return m.Model == x.successor })
+	if x.successor == "" || i < 0 {
+		return models
+	}
+
+	if !slices.ContainsFunc(x.listed, func(m Info) bool { return m.Model == models[0].Model }) {
+		return models
+	}
+
+	successor := models[i]
+	successor.Replaces = x.original.ID
+	return slices.Concat([]Info{successor}, models[:i], models[i+1:])
+}
+
+// inquiry finds out whether a model is retired, and exchanges it. All calls that the model fails share one.
+type inquiry struct {
+	model string
+	done  chan struct{}
+
+	// The results, which are set under the catalog's lock before done is closed.
+	ended     time.Time
+	retired   bool
+	successor string
+}
+
+// lacksModel reports whether a backend has answered that it doesn't have the model.
+func lacksModel(err error) bool { return fault.Is(err, fault.NotFound) && ScopeOf(err) == ScopeModel }
+
+// Exchange is told that a call of a backend's model has failed. If that is the automatic chat model and a
+// probe confirms that it is retired, Exchange returns the model that serves in its place from now on.
+// err is failure, or says what an operator has to do if there is no successor.
+func (g *Gateway) Exchange(ctx context.Context, backend, name string, failure error) (successor string, err error) {
+	e, missing := g.catalog.find(backend)
+	if missing != nil || e.Successors == nil {
+		return "", failure
+	}
+
+	q := g.inquiryOf(e, name, lacksModel(failure))
+	if q == nil || await(ctx, []chan struct{}{q.done}) != nil || !q.retired {
+		return "", failure
+	}
+
+	if q.successor != "" {
+		return q.successor, failure
+	}
+
+	unserved := fault.New(fault.NotFound,
+		"The model backend %q no longer serves its automatic model %q, and has no other suitable model whose price is known "+
+			"and at most twice as high. A platform administrator must choose one with 'agentos models tier TIER %s/MODEL'.",
+		backend, name, backend).With("param", "model")
+	return "", WithScope(unserved, ScopeModel)
+}
+
+// inquiryOf returns the running or recent inquiry into a model, or nil. If the backend has reported the
+// model as unknown, it may start one. Other failures join too, because the reports open the model's circuit.
+func (g *Gateway) inquiryOf(e *entry, name string, reported bool) *inquiry {
+	c := g.catalog
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	former, automatic := c.shown.Load().automaticModel(e)
+	last := e.list.inquiry
+	running := last != nil && last.ended.IsZero()
+	if last != nil && last.model == name {
+		recent := c.now().Sub(last.ended) < inquireAgain
+		exchanged := last.successor != "" && former.Model == last.successor
+		if running || recent || exchanged {
+			return last
+		}
+		reported = reported || last.retired
+	}
+	if !reported || running || c.ctx.Err() != nil {
+		return nil
+	}
+
+	if !automatic || former.Model != name {
+		return nil
+	}
+
+	candidates, exchangeable := e.Successors(e.list.models, name)
+	if !exchangeable {
+		return nil
+	}
+
+	original := former
+	if former.Replaces != "" {
+		original = e.list.exchange.original
+	}
+
+	q := &inquiry{model: name, done: make(chan struct{})}
+	e.list.inquiry = q
+	c.running.Go(func() { g.inquire(q, e, original, former, candidates) })
+	return q
+}
+
+// inquire makes the probes of q, and puts its result in force.
+func (g *Gateway) inquire(q *inquiry, e *entry, original, former Info, candidates []Info) {
+	c := g.catalog
+	defer close(q.done)
+
+	ctx, cancel := context.WithTimeout(c.ctx, inquiryTimeout)
+	defer cancel()
+
+	var successor string
+	retired := lacksModel(askForWord(ctx, e.Provider, former.Model))
+	if retired {
+		shown := c.current()
+		barred := func(m Info) bool {
+			affordable := g.affordable(m, former) && g.affordable(m, original)
+			return !affordable || m.ID == original.ID || shown.reserves(m)
+		}
+		successor = firstServed(ctx, e.Provider, slices.DeleteFunc(candidates, barred))
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	q.ended = c.now()
+	q.retired = retired
+	q.successor = successor
+
+	fields := []zap.Field{zap.String("backend", former.Backend), zap.String("model", former.Model)}
+	if successor != "" {
+		e.list.exchange = exchange{original: original, successor: successor, listed: e.complete(e.list.models)}
+		c.shown.Store(c.shown.Load().described())
+		g.log.Warn("exchanged a retired automatic model", append(fields, zap.String("successor", successor))...)
+	} else if retired {
+		g.log.Warn("the automatic model is retired and has no successor; choose a model with 'agentos models tier'", fields...)
+	}
+}
+
+// firstServed returns the first of the models that the backend serves, or "". If a probe fails in a way
+// that may pass, it chooses none, so that all nodes arrive at the same model. A busy model is served.
+func firstServed(ctx context.Context, p Provider, models []Info) string {
+	for _, m := range models[:min(len(models), maxSuccessors)] {
+		err := askForWord(ctx, p, m.Model)
+		if err == nil || fault.Is(err, fault.RateLimited) {
+			return m.Model
+		}
+
+		keyLacksModel := ScopeOf(err) == ScopeModel && fault.Of(err).Details["reason"] == "key"
+		if fault.CodeOf(err).Retryable() && !keyLacksModel {
+			return ""
+		}
+	}
+	return ""
+}
+
+// askForWord makes a short call that has nothing of any caller, and that nobody is charged for.
+func askForWord(ctx context.Context, p Provider, name string) error {
+	req := &ChatRequest{Messages: []Message{{Role: "user", Content: probeText}}, MaxOutputTokens: new(int64(256))}
+	_, err := p.Chat(ctx, name, req, func(Delta) error { return nil })
+	return err
+}
+
+// affordable reports whether both models have a price, and m's is within maxPriceFactor of the former's
+// for input and for output.
+func (g *Gateway) affordable(m, former Info) bool {
+	const tokens = 10_000 // fewer than any long context has
+
+	for _, u := range []Usage{{InputTokens: tokens}, {OutputTokens: tokens}} {
+		price, known := g.o.Meter.Cost(m.Backend, m.Model, u)
+		before, knownBefore := g.o.Meter.Cost(former.Backend, former.Model, u)
+		if !known || !knownBefore || price > maxPriceFactor*before {
+			return false
+		}
+	}
+	return true
+}
+
+// automaticModel returns the chat model with which a backend serves the automatic tiers, if there are any.
+func (l *listing) automaticModel(e *entry) (m Info, ok bool) {
+	i := slices.IndexFunc(l.entries, func(other *entry) bool { return other.list == e.list })
+	if i < 0 {
+		return m, false
+	}
+
+	for _, m := range l.backends[i].Models {
+		if slices.Contains(m.Capabilities, OpChat) {
+			return m, slices.ContainsFunc(m.Tiers, l.isAutomatic)
+		}
+	}
+	return m, false
+}
+
+// isAutomatic reports whether the operator has left a tier's models to the node.
+func (l *listing) isAutomatic(tier string) bool {
+	_, set := l.tiers[tier]
+	return !set
+}
+
+// reserves reports whether the operator has given a model to a tier. As a successor, it would also serve
+// tenants that aren't entitled to that tier.
+func (l *listing) reserves(m Info) bool {
+	for _, tier := range Tiers() {
+		named, _ := l.modelsNamed(tierPrefix + tier)
+		if slices.ContainsFunc(named, m.HasID) {
+			return true
+		}
+	}
+	return false
+}
+
+// exchangeRetired returns the error of an attempt at m that has produced nothing. If the call is of an
+// automatic tier and m is exchanged, the error asks for a new call: the successor has its own price and
+// limits, so it must pass routing and budgets like any model.
+func (c *chatCall) exchangeRetired(ctx context.Context, m Info, failure error) error {
+	tier, ofTier := strings.CutPrefix(c.req.ModelRef, tierPrefix)
+	if !ofTier || !c.g.catalog.current().isAutomatic(tier) {
+		return failure
+	}
+
+	successor, err := c.g.Exchange(ctx, m.Backend, m.Model, failure)
+	if successor == "" {
+		return err
+	}
+
+	exchanged := fault.New(fault.Unavailable, "The model backend %q has retired the model %q, and %q now serves in its place; retry.",
+		m.Backend, m.Model, successor).With("service", m.Backend).With("reason", "model_exchanged")
+	return WithScope(exchanged.Because(errExchanged), ScopeRequest)
+}
+
+// repeatExchanged routes and makes a direct call again, after its model was exchanged.
+func (g *Gateway) repeatExchanged(
+	ctx context.Context, c *chatCall, failed *ChatResult, billing string, sink func(Delta) error,
+) (*chatCall, *ChatResult, error) {
+	next := g.newCall(ctx, c.caller, c.req, c.rules, c.in)
+	if err := next.route(ctx, false); err != nil {
+		return c, failed, err
+	}
+	if err := next.reserve(ctx); err != nil {
+		return c, failed, err
+	}
+
+	result, err := g.direct(ctx, next, billing, sink)
+	if result == nil {
+		return c, failed, err
+	}
+
+	result.include(failed, fault.NotFound)
+	return next, result, err
+}

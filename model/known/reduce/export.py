@@ -1,0 +1,109 @@
+"""Exports the installed public lists for "make models".
+
+usage: export.py DAY DIRECTORY AGREED
+
+It writes litellm.json and genai.json into DIRECTORY, for the command reduce. AGREED gets the prices on
+which both lists agree on DAY, as genai-prices itself looks them up, for the tests of package known.
+"""
+
+import dataclasses
+import datetime
+import decimal
+import importlib.metadata
+import json
+import math
+import pathlib
+import sys
+
+from genai_prices.data import providers
+
+# The kind of backend, and the provider in genai-prices, by LiteLLM's provider.
+SERVICES = {
+    "openai": ("openai", "openai"),
+    "azure": ("azure", "azure"),
+    "anthropic": ("anthropic", "anthropic"),
+    "gemini": ("gemini", "google"),
+    "mistral": ("mistral", "mistral"),
+    "deepseek": ("deepseek", "deepseek"),
+    "xai": ("xai", "x-ai"),
+    "groq": ("groq", "groq"),
+    "openrouter": ("openrouter", "openrouter"),
+    "together_ai": ("together", "together"),
+    "bedrock": ("bedrock", "aws"),
+    "bedrock_converse": ("bedrock", "aws"),
+}
+
+# The names of each price in LiteLLM and in genai-prices.
+RATES = {
+    "input": ("input_cost_per_token", "input_mtok"),
+    "output": ("output_cost_per_token", "output_mtok"),
+    "cached": ("cache_read_input_token_cost", "cache_read_mtok"),
+    "write": ("cache_creation_input_token_cost", "cache_write_mtok"),
+}
+
+
+def plain(value):
+    """Converts an object of genai-prices for the JSON encoder."""
+    if isinstance(value, decimal.Decimal):
+        return float(value)
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    if dataclasses.is_dataclass(value):
+        return {field.name.rstrip("_"): getattr(value, field.name) for field in dataclasses.fields(value)}
+    return {name: price for name, price in vars(value).items() if not name.startswith("_")}
+
+
+def agreed_rates(entry, prices):
+    """Returns the rates that are the same in both lists, in US dollars per million tokens."""
+    rates = {}
+    for name, (litellm_name, genai_name) in RATES.items():
+        per_token = entry.get(litellm_name)
+        per_million = vars(prices).get(genai_name)
+        if per_token is None or per_million is None:
+            continue
+
+        per_million = float(getattr(per_million, "base", per_million))
+        if math.isclose(per_token * 1e6, per_million, rel_tol=1e-9):
+            rates[name] = per_million
+    return rates
+
+
+def agreed(litellm, when):
+    """Returns the rates of the models on whose input and output prices the lists agree, by kind/model."""
+    by_id = {provider.id: provider for provider in providers}
+    models = {}
+    for written, entry in litellm.items():
+        service = entry.get("litellm_provider")
+        if service not in SERVICES or entry.get("mode") not in ("chat", "responses", "embedding"):
+            continue
+
+        kind, provider = SERVICES[service]
+        name = written.removeprefix(service + "/").removeprefix(kind + "/")
+        if kind == "bedrock" and "/" in name:  # a region or a contract, which no request names
+            continue
+
+        model = by_id[provider].find_model(name.lower(), all_providers=providers)
+        if model is None:
+            continue
+
+        rates = agreed_rates(entry, model.get_prices(when))
+        if rates.get("input") and ("output" in rates or entry["mode"] == "embedding"):
+            models[kind + "/" + name] = rates
+    return models
+
+
+def main(day, directory, agreed_path):
+    package = importlib.metadata.distribution("litellm")
+    text = package.locate_file("litellm/model_prices_and_context_window_backup.json").read_text()
+    pathlib.Path(directory, "litellm.json").write_text(text)
+
+    listed = [{"id": provider.id, "models": provider.models} for provider in providers]
+    pathlib.Path(directory, "genai.json").write_text(json.dumps(listed, default=plain))
+
+    models = agreed(json.loads(text), datetime.datetime.fromisoformat(day + "T02:00:00+00:00"))
+    lines = [f"{json.dumps(name)}: {json.dumps(rates)}" for name, rates in sorted(models.items())]
+    pathlib.Path(agreed_path).write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
