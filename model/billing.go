@@ -36,11 +36,24 @@ func (g *Gateway) priced(m Info, u Usage, b Billing) Usage {
 
 // maxCost returns the most that the run's limits and the request allow the call to cost.
 func (c *chatCall) maxCost() int64 {
-	allowed := int64(math.MaxInt64)
-	if c.caller.Limits != nil { // other runs may have reserved the rest
-		allowed = c.reservation.MaxCostNUSD
+	allowed := c.req.Requirements.maxCost()
+	if c.caller.Limits == nil {
+		return allowed
 	}
-	return min(allowed, c.req.Requirements.maxCost())
+
+	for _, a := range c.caller.Limits.Allowances {
+		limitsCost := a.Measure(Usage{CostNUSD: 1}) > a.Measure(Usage{}) // and not tokens, or the price of an offer
+		if !limitsCost {
+			continue
+		}
+
+		most := c.reservation.MaxCostNUSD
+		if a.Share >= a.Left { // no other run can reserve the rest meanwhile
+			most = max(most, a.Free)
+		}
+		allowed = min(allowed, most)
+	}
+	return allowed
 }
 
 // maxCost returns MaxCostUSD in nano-dollars, or math.MaxInt64 if it isn't set.

@@ -3,7 +3,6 @@ package loop
 import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -58,7 +57,7 @@ func (s *State) markActed(failure *payload.Error) *payload.Error {
 		return failure
 	}
 
-	marked := *failure.With(fault.DetailActed, true)
+	marked := *failure
 	marked.Retryable = false
 	marked.Message = "The model returned neither an answer nor a tool call. A tool of the run has already acted, " +
 		"so a new run may repeat its effect."

@@ -118,12 +118,7 @@ func (e *Error) Uncertain() bool { return e.Details["outcome"] == "unknown" }
 
 // Retryable reports whether the same request may be sent again unchanged: its code allows that, and the failed one has had no
 // effect.
-func (e *Error) Retryable() bool {
-	return e.Code.Retryable() && !e.Uncertain() && e.Details[DetailActed] != true
-}
-
-// DetailActed is true among the details of a failed run whose repetition would repeat a tool's effect.
-const DetailActed = "tool_acted"
+func (e *Error) Retryable() bool { return e.Code.Retryable() && !e.Uncertain() }
 
 // After sets RetryAfter and returns the same error.
 func (e *Error) After(d time.Duration) *Error {

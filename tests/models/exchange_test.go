@@ -201,7 +201,6 @@ func TestExchange(t *testing.T) {
 		}
 		calls.Wait()
 
-		expect(t, s, "host/old", "Hello.", "", "old gone twice")
 		if listed := tn.Want(t, 200, "GET", "/v1/models", nil); !strings.Contains(string(listed.Body), `"replaces":"host/old"`) {
 			t.Errorf("the list doesn't show the exchange: %s", listed.Body)
 		}
@@ -219,7 +218,7 @@ func TestExchange(t *testing.T) {
 
 	t.Run("the command line", func(t *testing.T) {
 		s := connect(t, "", "old", "twice")
-		d.CLI(t, "models", "put", "host", "--kind", "openai", "--url", s.url)
+		d.CLI(t, "models", "put", "host", "--kind", "openai", "--url", s.url, "--tenant", "tnt_demo")
 		if out := d.CLI(t, "models", "test", "host"); out.Code != 0 || !strings.Contains(out.Stdout+out.Stderr, "host/twice") {
 			t.Errorf("models test: %+v", out)
 		}

@@ -68,8 +68,12 @@ func TestPrices_Hosted(t *testing.T) {
 	}
 
 	s.Want(t, 200, "PUT", "/v1/agents/"+s.Agent, harness.JSON(`{"agent":{"model_ref":"%s/%s"}}`, s.name, mini))
-	run, _ := s.Complete(t, "Go.", map[string]any{"run_options": map[string]any{"max_cost_usd": 0.1}})
-	if got := fmt.Sprint(run.At("run.usage.cost_usd")); got != "0.1" || run.Str("run.status") != "completed" {
-		t.Errorf("got %s USD, want the run's limit: %s", got, run.Body)
+	for _, c := range []struct{ limit, want string }{
+		{`{"max_cost_usd":0.1}`, "0.1"}, {`{"max_cost_usd":2}`, "0.5"}, {`{"max_tokens":50000}`, "0.5"},
+	} {
+		run, _ := s.Complete(t, "Go.", map[string]any{"run_options": harness.JSON("%s", c.limit)})
+		if got := fmt.Sprint(run.At("run.usage.cost_usd")); got != c.want || run.Str("run.status") != "completed" {
+			t.Errorf("%s: got %s USD, want %s: %s", c.limit, got, c.want, run.Body)
+		}
 	}
 }

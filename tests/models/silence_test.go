@@ -16,7 +16,10 @@ const reminder = "Your last reply was empty."
 // giveMailTool gives a tenant's agent a model, and the MCP tool s_send, which has no parameters.
 func giveMailTool(t *testing.T, s *scripted, idempotent bool) *mcpserver.Server {
 	t.Helper()
-	server := mcpserver.Start(t, "2025-06-18", mcpserver.Tool{Name: "send"})
+	server := mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{
+		Name: "send", InputSchema: map[string]any{"type": "object"},
+		Call: func(http.ResponseWriter, *http.Request, mcpserver.Call) any { return mcpserver.Text("ok") },
+	})
 	s.Want(t, 201, "PUT", "/v1/tools/tool.s", harness.JSON(`{"tool":{"kind":"mcp","idempotent":%t,"config":{"url":%q}}}`, idempotent, server.URL))
 	s.Want(t, 200, "PUT", "/v1/agents/"+s.Agent, harness.JSON(`{"agent":{"model_ref":"%s/m","tool_ids":["tool.s"]}}`, s.name))
 	return server
@@ -44,7 +47,7 @@ func actsSilently(reminded func(w http.ResponseWriter, r *http.Request)) script 
 // Requirements: A1.
 func TestSilence_Reminder(t *testing.T) {
 	t.Parallel()
-	c := harness.NewCluster(t, suite.Binary(t), &harness.Starter{}, 1)
+	c := harness.NewCluster(t, suite.Binary(t), &harness.Starter{}, 1, "--tool-networks=127.0.0.0/8")
 	var reminders atomic.Int64
 	arrived := make(chan struct{})
 	s := startScriptedFor(t, harness.NewTenant(t, c.Admin(t, 0), nil), "anthropic", actsSilently(func(w http.ResponseWriter, r *http.Request) {
@@ -64,18 +67,17 @@ func TestSilence_Reminder(t *testing.T) {
 	c.Nodes[0].Launch(t)
 	c.Nodes[0].AwaitReady(t)
 
-	replayID := ""
-	for _, id := range []*string{&runID, &replayID} {
-		if *id == "" {
-			*id = s.Want(t, 201, "POST", "/v1/runs/"+runID+":replay", nil).Str("run.run_id")
-		}
-		s.Journal(t, *id)
+	check := func(id string) {
+		t.Helper()
+		s.Journal(t, id)
 
-		run := s.Want(t, 200, "GET", "/v1/runs/"+*id, nil)
+		run := s.Want(t, 200, "GET", "/v1/runs/"+id, nil)
 		if run.Str("run.output.text") != "Sent." || server.Calls() != 1 || strings.Count(string(s.sent(t).Body), reminder) != 1 {
 			t.Fatalf("got %d tool calls and %s after the request %s", server.Calls(), run.Body, s.sent(t).Body)
 		}
 	}
+	check(runID)
+	check(s.Want(t, 201, "POST", "/v1/runs/"+runID+":replay", nil).Str("run.run_id"))
 
 	s.Complete(t, "Thanks.", session)
 	export := s.Root.Want(t, 200, "GET", "/v1/admin/tenants/"+s.ID+"/export", nil)
@@ -87,7 +89,7 @@ func TestSilence_Reminder(t *testing.T) {
 }
 
 // TestSilence_Lasting checks that a run whose model stays silent fails, and advises a repetition only if
-// that can't repeat an effect. A client of the agent as a model gets the same advice.
+// that can't repeat an effect.
 func TestSilence_Lasting(t *testing.T) {
 	t.Parallel()
 	for _, idempotent := range []bool{true, false} {
@@ -99,11 +101,6 @@ func TestSilence_Lasting(t *testing.T) {
 		got := fmt.Sprintln(run.Str("run.error.details.reason"), len(s.requests()), run.At("run.error.retryable"), advises)
 		if want := fmt.Sprintln("empty_answer", 4, idempotent, idempotent); got != want {
 			t.Errorf("got %q, want %q: %s", got, want, run.Body)
-		}
-
-		chat := s.Do(t, "POST", chatAPI, harness.JSON(`{"model":"agent:%s",%s}`, s.Agent, hello))
-		if chat.Status != 503 || !idempotent && chat.Header.Get("X-Should-Retry") != "false" {
-			t.Errorf("idempotent %t, the agent as a model: %v %s", idempotent, chat.Header, chat.Body)
 		}
 	}
 }

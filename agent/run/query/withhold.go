@@ -270,7 +270,7 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 		out.Details[a2a.ForCaller] = said
 		out.Message = payload.Text("The agent at " + w.organization + " rejected the request: " + strings.TrimSuffix(said, ".") + ".")
 	}
-	for _, name := range []string{"resets_at", "timeout_ms", payload.DetailCause, payload.DetailUndelivered, fault.DetailActed} {
+	for _, name := range []string{"resets_at", "timeout_ms", payload.DetailCause, payload.DetailUndelivered} {
 		if value, ok := e.Details[name]; ok {
 			out.Details[name] = value
 		}

@@ -126,6 +126,9 @@ func (s *Server) streamChat(w http.ResponseWriter, r *request, a *answer) {
 	if a.thoughts != "" && s.service.Thoughts != "" {
 		thoughts := map[string]any{}
 		s.addThoughts(thoughts, &answer{thoughts: a.thoughts, signature: a.signature})
+		if traits.Channel {
+			thoughts["channel"] = "analysis"
+		}
 		c.delta(thoughts, nil)
 	}
 

@@ -74,6 +74,8 @@ type StreamTraits struct {
 	// ErrorsInside means that an error of a streamed call arrives with status 200 as the first piece; ErrorsAsJSON that it arrives with
 	// status 200 as a JSON body instead of a stream.
 	ErrorsInside, ErrorsAsJSON bool
+	// Channel means that streamed thoughts have the member channel, which no request may have.
+	Channel bool
 	// LostErrors means that a failure in mid-stream just ends the stream.
 	LostErrors bool
 }

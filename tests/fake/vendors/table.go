@@ -88,7 +88,11 @@ func Services() []Service {
 			Errors: map[string]Error{
 				BadKey: {Status: 401, Type: "authentication_error", Code: "invalid_request_error"}, NoCredit: {Status: 402, Type: "unknown_error", Code: "invalid_request_error", Text: "Insufficient Balance"},
 				RateLimit: {Status: 429, Type: "rate_limit_error"}, Overloaded: {Status: 503, Type: "service_unavailable_error"}, TooLong: {Status: 400, Type: "invalid_request_error", Code: "invalid_request_error"},
-				Filtered: {Status: Silent, Code: "content_filter"}, NoModel: {Status: 400, Type: "invalid_request_error", Code: "invalid_request_error", Text: "Model Not Exist"},
+				Filtered: {Status: Silent, Code: "content_filter"},
+				NoModel: {
+					Status: 400, Type: "invalid_request_error", Code: "invalid_request_error",
+					Text: "The supported API model names are deepseek-chat, but you passed unknown.",
+				},
 				BadRequest: {Status: 400, Type: "invalid_request_error", Code: "invalid_request_error"},
 			},
 			Form: wrapped, ID: withPrefix("call_00_"), Thoughts: "reasoning_content", Usage: hitAndMiss, List: plainModel, Stream: StreamTraits{Comment: "keep-alive"},
@@ -101,7 +105,8 @@ func Services() []Service {
 				BadKey: {Status: 400, Type: "Client specified an invalid argument", Text: "Incorrect API key provided: ke***ai. You can obtain an API key from https://console.x.ai."}, NoCredit: {Status: 403, Type: "The caller does not have permission to execute the specified operation", Text: "Your newly created team doesn't have any credits yet."},
 				RateLimit: {Status: 429, Type: "Some resource has been exhausted"}, Overloaded: {Status: 503, Type: "The service is currently unavailable"},
 				TooLong: {Status: 400, Type: "Client specified an invalid argument", Text: "This model's maximum prompt length is 256000 but the request contains 300000 tokens."}, Filtered: {Status: 403, Type: "The content was refused by the safety check", Text: "Content violates usage guidelines."},
-				NoModel: {Status: 404, Type: "Some requested entity was not found"}, BadRequest: {Status: 400, Type: "Client specified an invalid argument"},
+				NoModel:    {Status: 400, Type: "invalid-argument", Text: "Model not found: unknown"},
+				BadRequest: {Status: 400, Type: "Client specified an invalid argument"},
 			},
 			Form: coded, ID: withPrefix("call_"), Thoughts: "reasoning_content", Usage: beside, List: plainModel, Stream: StreamTraits{WholeCalls: true, NoIndex: true, ErrorsAsJSON: true},
 		},
@@ -115,7 +120,8 @@ func Services() []Service {
 				Overloaded: {Status: 503, Type: "internal_server_error"}, TooLong: {Status: 400, Type: "invalid_request_error", Code: "context_length_exceeded", Text: "Please reduce the length of the messages or completion."},
 				NoModel: {Status: 404, Type: "invalid_request_error", Code: "model_not_found"}, BadRequest: {Status: 400, Type: "invalid_request_error"},
 			},
-			Form: wrapped, ID: withPrefix("call_"), Thoughts: "reasoning", Usage: basic, List: groqModel, Stream: StreamTraits{WholeCalls: true},
+			Form: wrapped, ID: withPrefix("call_"), Thoughts: "reasoning", Usage: basic, List: groqModel,
+			Stream: StreamTraits{WholeCalls: true, Channel: true},
 		},
 		{
 			Name: "openrouter", Kind: "openai", Dialect: "openrouter", Path: "/api/v1", Keys: []string{"bearer"},

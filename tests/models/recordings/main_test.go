@@ -48,7 +48,7 @@ func (r *recording) kind() string {
 }
 
 func (r *recording) streams() bool {
-	return r.Binary != nil || r.Status == 200 && !strings.HasPrefix(strings.TrimSpace(r.Body), "{")
+	return r.Status == 200 && !strings.HasPrefix(strings.TrimSpace(r.Body), "{")
 }
 
 // load returns all recordings.

@@ -19,9 +19,10 @@ type reading struct {
 	// Error is the code that the node should report, with its reason, if that matters.
 	Error string
 
-	counted bool     // the response has the usage
-	opaque  []string // signatures and the like, which must return to the service
-	hosted  bool     // the service has run a tool of its own
+	opaque []string // signatures and the like, which must return to the service
+	ofNode bool     // it is the node's answer
+	cites  bool     // Bedrock has put texts into blocks with their sources
+	hosted bool     // the service has run a tool of its own
 }
 
 type call struct{ ID, Name, Arguments string }
@@ -86,15 +87,15 @@ var (
 func classOf(status int, body string) string {
 	switch {
 	case status == 401, status == 403, badKey.MatchString(body):
-		return "unavailable key"
+		return "dependency_unavailable key"
 	case status == 429:
 		return "rate_limited"
 	case status == 404, unknownModel.MatchString(body):
 		return "not_found"
 	case strings.Contains(body, "insufficient_quota"):
-		return "unavailable credit"
+		return "dependency_unavailable credit"
 	case status >= 500, strings.Contains(body, "tool_use_failed"):
-		return "unavailable"
+		return "dependency_unavailable"
 	case tooLong.MatchString(body):
 		return "invalid_request context_length_exceeded"
 	}
@@ -129,10 +130,12 @@ func (g *reading) readChat(chunks []value, provider string) {
 }
 
 func (g *reading) readChatUsage(u value, provider string) {
-	g.counted = true
 	g.Usage.Input = u.count("prompt_tokens")
 	g.Usage.Output = max(u.count("completion_tokens"), u.count("total_tokens")-g.Usage.Input)
 	g.Usage.Cached = max(u.count("prompt_tokens_details.cached_tokens"), u.count("prompt_cache_hit_tokens"), u.count("num_cached_tokens"))
+	if g.Usage.Cached > g.Usage.Input { // Grok at Azure counts them beside the prompt
+		g.Usage.Input += g.Usage.Cached
+	}
 	if provider == "xai" {
 		g.Usage.Output = u.count("completion_tokens") + u.count("completion_tokens_details.reasoning_tokens")
 	}
@@ -140,7 +143,10 @@ func (g *reading) readChatUsage(u value, provider string) {
 
 // readChatMessage adds a whole message, or a piece of one if places has the calls' positions so far.
 func (g *reading) readChatMessage(m value, places map[int64]int) {
-	g.Text += m.text("content") + m.text("refusal")
+	g.Text += m.text("content")
+	if !g.ofNode { // whose content has the refusal too
+		g.Text += m.text("refusal")
+	}
 	g.Reasoning += cmp.Or(m.text("reasoning_content"), m.text("reasoning"))
 	g.hosted = g.hosted || m.has("executed_tools")
 
@@ -192,7 +198,6 @@ func (g *reading) readResponses(events []value) {
 	}
 
 	g.Finish = response.text("incomplete_details.reason")
-	g.counted = response.has("usage")
 	g.Usage = tokens{
 		Input:  response.count("usage.input_tokens"),
 		Cached: response.count("usage.input_tokens_details.cached_tokens"),
@@ -300,7 +305,6 @@ func (g *reading) readMessages(events []value) {
 		}
 	}
 
-	g.counted = true
 	g.Usage.Cached = counts["cache_read_input_tokens"]
 	g.Usage.Input = counts["input_tokens"] + counts["cache_creation_input_tokens"] + g.Usage.Cached
 	g.Usage.Output = counts["output_tokens"]
@@ -321,7 +325,6 @@ func (g *reading) readConverse(r *recording) {
 
 		g.Finish = cmp.Or(e.text("stopReason"), g.Finish)
 		if u := e.at("usage"); u.any != nil {
-			g.counted = true
 			g.Usage.Cached = u.count("cacheReadInputTokens")
 			g.Usage.Input = u.count("inputTokens") + u.count("cacheWriteInputTokens") + g.Usage.Cached
 			g.Usage.Output = u.count("outputTokens")
@@ -333,6 +336,7 @@ func (g *reading) readConverseBlock(block value) {
 	g.Text += block.text("text")
 	for _, cited := range block.list("citationsContent.content") {
 		g.Text += cited.text("text")
+		g.cites = true
 	}
 
 	thought := block.at("reasoningContent")

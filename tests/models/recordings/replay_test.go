@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -98,6 +99,12 @@ func exceptionOf(r *recording, want *reading) string {
 		return "hosted tools"
 	case r.API == "responses" && slices.Contains([]string{"queued", "in_progress"}, status):
 		return "background responses"
+	case want.cites:
+		return "Bedrock's citations"
+	case r.API == "embeddings" && decode(r.Body).text("data.0.embedding") != "":
+		return "vectors in base64"
+	case status == "complete":
+		return "edited by hand"
 	}
 	return ""
 }
@@ -146,7 +153,7 @@ func readAnswer(a harness.Answer) (got *reading, message map[string]any) {
 		chunks = []value{decode(string(a.Body))}
 	}
 
-	got = new(reading)
+	got = &reading{ofNode: true}
 	got.readChat(chunks, "")
 	if last := chunks[len(chunks)-1]; last.has("error") {
 		got.Error = last.text("error.code") + " " + last.text("error.details.reason")
@@ -205,7 +212,7 @@ func answerDifference(got, want *reading) string {
 		return fmt.Sprintf("got the calls %.300s, want %.300s", encode(got.Calls), encode(want.Calls))
 	case got.Finish != want.Finish:
 		return fmt.Sprintf("got the finish reason %q, want %q", got.Finish, want.Finish)
-	case want.counted && got.Usage != want.Usage:
+	case want.Usage != tokens{} && got.Usage != want.Usage: // the node counts what a service doesn't
 		return fmt.Sprintf("got the usage %+v, want %+v", got.Usage, want.Usage)
 	}
 	return ""
@@ -264,7 +271,13 @@ func nextTurnDifference(request value, r *recording, want *reading) string {
 	}
 	for i, c := range want.Calls {
 		if decode(c.Arguments).members() == nil { // services refuse such arguments in a request
-			c.Arguments = encode(map[string]string{"invalid_arguments": c.Arguments})
+			wrapped := decode(sent.Calls[i].Arguments).text("invalid_arguments")
+			if wrapped == c.Arguments || wrapped == encode(c.Arguments) {
+				c.Arguments = sent.Calls[i].Arguments
+			}
+		}
+		if refusesID(r, c.ID) {
+			c.ID = sent.Calls[i].ID
 		}
 		if sent.Calls[i] != c || !slices.Contains(results, c.ID) {
 			return fmt.Sprintf("the next request has the call %v and the results %q, want %v", sent.Calls[i], results, c)
@@ -279,6 +292,23 @@ func nextTurnDifference(request value, r *recording, want *reading) string {
 		return "the next request's reasoning: " + harness.TextDifference(sent.Reasoning, want.Reasoning)
 	}
 	return ""
+}
+
+var (
+	mistralID = regexp.MustCompile(`^[a-zA-Z0-9]{9}$`)
+	bedrockID = regexp.MustCompile(`^[\w-]+$`)
+)
+
+// refusesID reports whether a call's id breaks the service's rule for requests, as those do that a
+// source has replaced. The node must then give the call and its result another one.
+func refusesID(r *recording, id string) bool {
+	switch r.Provider {
+	case "mistral":
+		return !mistralID.MatchString(id)
+	case "bedrock":
+		return !bedrockID.MatchString(id)
+	}
+	return false
 }
 
 // readSent adds an assistant's message of a request.
