@@ -1,4 +1,5 @@
-# Three nodes on one machine, each started by the same command. docs/how-to/install.md says how to make the directory keys, and how to create the cluster.
+# Three nodes on one machine, each started by the same command. docs/reference/cluster-files.md says how to make
+# the directory keys, and how to create the cluster.
 name: agentos
 x-node: &node
   image: agentos:1.02.0-dev

@@ -32,8 +32,8 @@ const agreedFeatures = "agreed features approve_all, buyer_faults, chat_input, c
 	"origin_run_ids, output_schema, reattach, receipts, refined_fees, run_limits, run_resume, run_waiting, runs_forward, " +
 	"settlement, subcontracting, tenant_isolation, time_limits, tunnel, unknown_events\n"
 
-// TestPairing_DocumentToTheEnd follows pair.md, routes.md and inspect-peers.md in docs/how-to, with two operators on
-// separate machines.
+// TestPairing_DocumentToTheEnd pairs two organisations, and writes a grant and a route by hand, with two
+// operators on separate machines.
 //
 // Requirements: P1, P4, P5.
 func TestPairing_DocumentToTheEnd(t *testing.T) {

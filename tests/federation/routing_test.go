@@ -10,13 +10,6 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestRouting_GuideFailover follows the guide's failover in the demo.
-func TestRouting_GuideFailover(t *testing.T) {
-	t.Parallel()
-	steps := sectionSteps(t, "routes.md", "Watch a failover in the demo")
-	followSteps(t, slices.Insert(steps, 0, tutorialStep{command: "agentos up\n"}))
-}
-
 // A put changes what its flags name, and says what else it has changed.
 func TestRouting_Put(t *testing.T) {
 	t.Parallel()

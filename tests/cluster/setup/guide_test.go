@@ -3,7 +3,6 @@ package setup_test
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -29,7 +28,7 @@ func TestHowTo_TwoCompanies(t *testing.T) {
 	}
 	commands := 0
 
-	for line, shown := range harness.ConsoleCommands(regexp.MustCompile(`(?m)^(\w+)\$ `).ReplaceAllString(string(page), "$$ $1 ")) {
+	for line, shown := range promptedCommands(string(page)) {
 		commands++
 		company, command, _ := strings.Cut(strings.NewReplacer(actual...).Replace(line), " ")
 		m := map[string]*machine{"acme": acme, "globex": globex}[company]
@@ -45,7 +44,7 @@ func TestHowTo_TwoCompanies(t *testing.T) {
 			t.Fatalf("%s$ %s\ngot\n%s\nwant\n%s", company, command, output, shown)
 		}
 		if strings.Contains(shown, "5581…") {
-			actual = append(actual, "5581…", regexp.MustCompile(`[0-9a-f]{64}`).FindString(output))
+			actual = append(actual, "5581…", fingerprintIn(output))
 		}
 	}
 	if commands != 9 {

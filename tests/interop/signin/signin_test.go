@@ -122,8 +122,8 @@ func (w *world) operatorAtCommandLine(t *testing.T) {
 	change := strings.Replace(route, "--max-class internal", "--max-class public", 1)
 	m.sh(route)
 	m.sh(change)
-	contains(t, m.sh("agentos routes get rte_summaries"), "public")
-	w.audited(t, "route", "rte_summaries")
+	contains(t, m.sh("agentos routes get rte_quotes"), "public")
+	w.audited(t, "route", "rte_quotes")
 	w.audited(t, "peering", "")
 
 	m.sh("agentos login --api-url " + adminURL + " --ca-file ca.pem")

@@ -3,7 +3,7 @@ package cli
 import "errors"
 
 // NoClientToolsUsage describes the flag --no-client-tools of the commands that write routes.
-const NoClientToolsUsage = "don't let partners see or call the tools that a chat client sends; " +
+const NoClientToolsUsage = "don't let peers see or call the tools that a chat client sends; " +
 	"an existing route keeps its setting when left out"
 
 // ErrClientToolsSent reports that a node has ignored that flag.
@@ -13,7 +13,7 @@ var ErrClientToolsSent = errors.New("the route was saved, but --no-client-tools 
 // FormatClientTools says whether a route's partners can call a client's tools.
 func FormatClientTools(withheld bool) string {
 	if withheld {
-		return "withheld: the partner can't see or call a client's tools"
+		return "withheld: the peer can't see or call a client's tools"
 	}
-	return "sent: the partner can call any tool that a client offers; prevent it with --no-client-tools"
+	return "sent: the peer can call any tool that a client offers; prevent it with --no-client-tools"
 }

@@ -3,7 +3,7 @@ package cli
 import "errors"
 
 // RestoreValuesUsage describes the flag --restore-values of the commands that write routes.
-const RestoreValuesUsage = "send placeholders for redacted values, and put the values back into the partner's answers; " +
+const RestoreValuesUsage = "send placeholders for redacted values, and put the values back into the peer's answers; " +
 	"an existing route keeps its setting when left out"
 
 // ErrValuesNotRestored reports that a node has ignored that flag.
@@ -12,7 +12,7 @@ var ErrValuesNotRestored = errors.New("the route was saved, but --restore-values
 
 // RedactionHelp says what the built-in rulesets remove, for the help of commands that choose one.
 const RedactionHelp = `The ruleset pol_default removes e-mail addresses, phone numbers, card numbers, IBANs, US social security numbers, IP
-addresses and secrets. Names, postal addresses and dates of birth pass, unless a custom rule of your own ruleset matches.`
+addresses and secrets. Other values, such as names, pass: see docs/reference/governance.md#redaction.`
 
 // NotDetected names the personal data that no built-in rule finds.
 const NotDetected = "names, postal addresses, dates of birth"
@@ -28,7 +28,7 @@ func FormatRedacted(policyID string) string {
 // FormatRestoring says what the answers of a route that redacts have in place of the redacted values.
 func FormatRestoring(restores bool) string {
 	if restores {
-		return "restored in the partner's answers"
+		return "restored in the peer's answers"
 	}
-	return "not restored in the partner's answers; restore them with --restore-values"
+	return "not restored in the peer's answers; restore them with --restore-values"
 }

@@ -67,7 +67,7 @@ func (s *session) proveFirstHost(ctx context.Context, who machine.Identity) erro
 
 	if err := callSelf(ctx, ln, s.options.ClusterAdvertise); err != nil {
 		return cli.Fail(cli.ExitUnreachable,
-			fmt.Errorf("the first host must be this machine, but %s doesn't lead here: %v", s.options.ClusterAdvertise, err),
+			fmt.Errorf("the first host must be this machine, but %s doesn't lead here: %w", s.options.ClusterAdvertise, err),
 			"name this machine first, check the spelling, and open its cluster port; nothing was written")
 	}
 	return nil

@@ -17,9 +17,9 @@ import (
 func offersCommand(a *cli.App) *cobra.Command {
 	return cli.Group(
 		&cobra.Command{
-			Use: "offers", Short: "Share agents, tools and models with partners, and use theirs",
+			Use: "offers", Short: "Share agents, tools and models with peers, and use theirs",
 			Long: `Share an agent, a tool or a model with a tenant of a paired organisation, free or at a price, and find and use what
-partners offer to you.`,
+peers offer to you.`,
 			Example: "  agentos offers put agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02\n" +
 				"  agentos offers list\n  agentos offers use globex/agt_summarizer",
 		},
@@ -30,7 +30,7 @@ partners offer to you.`,
 
 func offersShowCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "get ORGANISATION/AGENT", Short: "Show a partner's offer with its terms and schemas, or one of yours by its id",
+		Use: "get ORGANISATION/AGENT", Short: "Show a peer's offer with its terms and schemas, or one of yours by its id",
 		Example: "  agentos offers get globex/agt_summarizer", Args: cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isOfferID(args[0]) {
@@ -52,14 +52,14 @@ func offersShowCommand(a *cli.App) *cobra.Command {
 func offersUseCommand(a *cli.App) *cobra.Command {
 	var u client.OfferUse
 	cmd := &cobra.Command{
-		Use: "use ORGANISATION/AGENT", Short: "Accept a partner's offer, and route its agent's runs to the partner",
-		Long: `Accept a partner's offer: write a route with its current price, and pin its description and schemas. A higher price is
+		Use: "use ORGANISATION/AGENT", Short: "Accept a peer's offer, and route its agent's runs to the peer",
+		Long: `Accept a peer's offer: write a route with its current price, and pin its description and schemas. A higher price is
 refused until you use the offer again.
 
 What is sent is redacted, unless you pass --no-redact. With --restore-values, the answers get the redacted values back.
 ` + cli.RedactionHelp + `
 
-The partner's agent can call any tool that a chat client sends with a run, unless you pass --no-client-tools. Leave that
+The peer's agent can call any tool that a chat client sends with a run, unless you pass --no-client-tools. Leave that
 flag out only for an agent that needs the client's tools, such as a coding agent.`,
 		Example: "  agentos offers use globex/agt_summarizer --max-class internal --no-client-tools\n" +
 			"  agentos offers use globex/agt_summarizer --as-tool tool.summarize",
@@ -108,16 +108,16 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 	flags.StringVar(&u.AsTool, "as-tool", "", "also create a tool with this id, with which your agents call the offered one")
 	flags.BoolVar(&u.NoFiles, "no-files", false, "with --as-tool: don't send the calling run's files")
 	flags.BoolVar(&u.History, "history", false, "with --as-tool: make the calls of one run a conversation")
-	flags.BoolVar(&u.Also, "also", false, "split the runs between the partner and your existing agent or route with this id")
+	flags.BoolVar(&u.Also, "also", false, "split the runs between the peer and your existing agent or route with this id")
 	flags.StringVar(&u.OnFailure, "on-failure", "", cli.OnFailureUsage)
-	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the partner has announced, from its date on")
+	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the peer has announced, from its date on")
 	flags.StringVar(&u.PolicyID, "ruleset", "", "ruleset that redacts what is sent; pol_default when left out")
 	cli.AliasFlag(flags, "ruleset", "policy")
 	flags.StringVar(&u.MaxDataClassification, "max-class", "", cli.MaxClassUsage)
 	flags.BoolVar(&u.RequireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
 	flags.BoolVar(&u.NoClientTools, "no-client-tools", false, cli.NoClientToolsUsage)
 	flags.BoolVar(&u.RestoreValues, "restore-values", false, cli.RestoreValuesUsage)
-	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
+	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this peer without redacting them")
 	return cmd
 }
 
@@ -241,7 +241,7 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	}
 }
 
-// entryRows prints a partner's offer. The table escapes its texts.
+// entryRows prints a peer's offer. The table escapes its texts.
 func entryRows(t *cli.Table, e *client.CatalogEntry) {
 	t.Row("offer", e.Organization+"/"+e.AgentID)
 	if d := e.Details; d == nil {

@@ -36,7 +36,7 @@ func offersAddCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "put (AGENT | --tool TOOL | --model MODEL) (--to ORGANISATION[/TENANT] | --to-customer ID)",
 		Aliases: []string{"add", "create"},
-		Short:   "Offer an agent, a tool or a model to a partner or a customer",
+		Short:   "Offer an agent, a tool or a model to a peer or a customer",
 		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant
 that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
 tool or the model; AGENT is then its id. Without a price the offer is free. Adding an offer again changes it: a price is
@@ -106,8 +106,8 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.keyOut, "key-out", "", "write a new customer's key to this file instead of printing it")
 	flags.BoolVar(&f.stream, "stream", false, "send the model's text while it is generated, also what it writes before a tool call")
 	flags.BoolVar(&f.pseudonymous, "pseudonymous", false,
-		"hide the ids of a customer and its users from your suppliers; the default for new customers")
-	flags.StringVar(&f.to, "to", "", "the partner, ORGANISATION/TENANT; without /TENANT, its tenant with the same id as yours")
+		"hide the ids of a customer and its users from the peers that you buy from; the default for new customers")
+	flags.StringVar(&f.to, "to", "", "the peer, ORGANISATION/TENANT; without /TENANT, its tenant with the same id as yours")
 	flags.StringVar(&f.offer.ToolID, "tool", "", "offer this tool: each run calls it once, without a model")
 	flags.StringVar(&f.offer.ModelRef, "model", "", "offer this model or tier: text in, text out")
 	flags.StringVar(&f.perRun, "per-run", "", "price of a run, in USD")
@@ -119,8 +119,8 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.repeatable, "repeatable", false, "declare that runs are safe to repeat, so that a buyer may replace lost runs")
 	flags.StringVar(&f.offer.Journal, "journal", "", "how much of a run's journal the buyer sees: withheld (the default) or full")
 	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false,
-		"confirm that the partner's runs may use the namespaces that the agent now shares with other runs; =false ends that")
-	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
+		"confirm that the peer's runs may use the namespaces that the agent now shares with other runs; =false ends that")
+	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the peer keeps its grant for all agents of the tenant")
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
 	flags.BoolVar(&f.fixedSchema, "fixed-schema", false, "require that answers also fit the agent's output_schema if the buyer sends its own")
 	flags.BoolVar(&f.followRetention, "follow-retention", false,
@@ -298,8 +298,8 @@ func offersRemoveCommand(a *cli.App) *cobra.Command {
 	var to, customerID, toolID, modelRef string
 	cmd := &cobra.Command{
 		Use: "delete (AGENT | --tool TOOL | --model MODEL)", Aliases: []string{"remove"},
-		Short: "Withdraw an offer, and remove its agent from the partner's grant",
-		Long: `Withdraw an offer, named by its agent or by its id, and remove the agent from the partner's grant. Runs
+		Short: "Withdraw an offer, and remove its agent from the peer's grant",
+		Long: `Withdraw an offer, named by its agent or by its id, and remove the agent from the peer's grant. Runs
 in progress keep their terms, but a waiting run fails when it resumes if the grant no longer has the agent.
 If the agent is offered more than once, --to and --tenant say which offer is meant.`,
 		Example: "  agentos offers delete agt_summarizer --to acme/tnt_sales",
@@ -336,7 +336,7 @@ If the agent is offered more than once, --to and --tenant say which offer is mea
 			return a.PrintDone("removed", offerID)
 		}),
 	}
-	cmd.Flags().StringVar(&to, "to", "", "the partner, ORGANISATION or ORGANISATION/TENANT")
+	cmd.Flags().StringVar(&to, "to", "", "the peer, ORGANISATION or ORGANISATION/TENANT")
 	cmd.Flags().StringVar(&customerID, "to-customer", "", "the customer's tenant id, instead of --to")
 	cmd.Flags().StringVar(&toolID, "tool", "", "the offered tool, unless its agent was given another id")
 	cmd.Flags().StringVar(&modelRef, "model", "", "the offered model or tier, unless its agent was given another id")

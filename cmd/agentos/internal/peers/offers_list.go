@@ -16,11 +16,11 @@ func offersListCommand(a *cli.App) *cobra.Command {
 	var own bool
 	var agentName string
 	cmd := &cobra.Command{
-		Use: "list", Short: "List what partners offer to the tenant, or with --own what you offer",
-		Long: `List what partners offer to the tenant. The state says whether you have accepted an offer, and marks it as unavailable
-if its seller expects runs to fail, or as unreachable if the seller doesn't respond.
+		Use: "list", Short: "List what peers offer to the tenant, or with --own what you offer",
+		Long: `List what peers offer to the tenant. The state says whether you have accepted an offer, and marks it as unavailable
+if the peer expects runs to fail, or as unreachable if the peer doesn't respond.
 
-With --agent, the table compares all sellers of one agent: healthy offers come first, and among them the lowest price per run.`,
+With --agent, the table compares all offers of one agent: healthy offers come first, and among them the lowest price per run.`,
 		Example: "  agentos offers list\n  agentos offers list --agent agt_translate\n  agentos offers list --own",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

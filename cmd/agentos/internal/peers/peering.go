@@ -318,7 +318,7 @@ func peeringRevokeCommand(a *cli.App) *cobra.Command {
 either way any more. The record stays. To work with that organisation again, both sides revoke the old peering and pair
 again.
 
-Both sides first sign a closing statement of their runs, which takes up to 10 s. That needs an active peering and a partner
+Both sides first sign a closing statement of their runs, which takes up to 10 s. That needs an active peering and a peer
 that responds; otherwise the sums stay provisional. Let open runs end first: their lines can't be signed afterwards.`,
 		Example: "  agentos peerings delete globex --yes-really",
 		PreRunE: func(_ *cobra.Command, args []string) error {

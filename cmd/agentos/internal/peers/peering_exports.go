@@ -187,7 +187,7 @@ type budgetFlags struct {
 }
 
 func (f *budgetFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.budget, "budget", "", "budget for the partner's runs, in USD per minute, hour, day or month, such as 500/month")
+	flags.StringVar(&f.budget, "budget", "", "budget for the peer's runs, in USD per minute, hour, day or month, such as 500/month")
 	flags.BoolVar(&f.lowerCap, "lower-cap", false, cli.LowerCapUsage)
 	flags.StringVar(&f.maxRunCost, "max-run-cost", "", "maximum cost of one run, in USD; by default a hundredth of --budget, if that is set")
 }

@@ -284,7 +284,7 @@ unsigned_lines. A platform administrator can name any tenant with --tenant.`,
 	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only runs of this agent")
 	cmd.Flags().StringVar(&f.Month, "month", "", "only runs that ended in this month in UTC, such as 2026-12")
 	cmd.Flags().StringVar(&f.State, "state", "", "only agreed, disputed, void, missing or unsettled runs")
-	cmd.Flags().StringVar(&f.Role, "role", "", "origin: only runs that were sent; executor: only those that were received")
+	cmd.Flags().StringVar(&f.Role, "role", "", `only runs that were sent ("origin") or received ("executor")`)
 	return cmd
 }
 

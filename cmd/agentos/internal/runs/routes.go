@@ -94,7 +94,7 @@ func routeRows(t *cli.Table, v *client.Route) {
 		t.Row("receipts", "required for priced runs")
 	}
 	if v.AdoptTimeout {
-		t.Row("time limit", "that of the partner's agent, unless a run sets a timeout")
+		t.Row("time limit", "that of the peer's agent, unless a run sets a timeout")
 	}
 	t.Row("max hold", waitLimit(v.MaxHoldMS))
 	t.Row("lost after", waitLimit(v.LostAfterMS))

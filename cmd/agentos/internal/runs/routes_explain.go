@@ -71,7 +71,7 @@ created. The first node is chosen; others that pass every check are tried after 
 	flags.StringVar(&f.class, "class", "", "class of the run's data: public, internal, confidential or restricted")
 	f.limits.add(flags)
 	flags.StringVar(&f.selector.StackID, "to-stack", "", "request this node: NODE or ORG/NODE")
-	flags.Var(&f.maxHops, "max-hops", "max_hops of the run or, with --called-for, of the partner's run")
+	flags.Var(&f.maxHops, "max-hops", "max_hops of the run or, with --called-for, of the peer's run")
 	flags.StringVar(&f.calledFor, "called-for", "", "explain a call by an agent that works for this organisation")
 	flags.StringVar(&f.selector.Organization, "to-organization", "", "request this organisation")
 	flags.StringVar(&f.selector.Region, "to-region", "", "request a node of this region")

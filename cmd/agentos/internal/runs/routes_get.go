@@ -19,7 +19,7 @@ func routesGetCommand(a *cli.App) *cobra.Command {
 A run that was replaced counts as failed at its target. The durations are those of completed runs.
 
 A target is healthy unless it is unreachable, ineligible ("routes explain" says why), avoided by this member,
-unavailable according to its seller, or failing: at least three of its last ten runs have failed.
+unavailable according to the peer, or failing: at least three of its last ten runs have failed.
 
 The JSON and YAML output is the route's definition, which "routes put --file" and "apply" accept.
 Programs get the figures from GET /v1/route-stats.`,

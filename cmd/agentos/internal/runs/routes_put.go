@@ -40,7 +40,7 @@ With --on-failure avoid, a target that fails three runs in a row gets only trial
 a run whose peer is lost. A replaced run's work may be done twice.
 
 --on-failure implies --sticky session, unless --sticky is given or stored. One caller's runs then follow the weights,
-and a conversation stays with its executor.`,
+and a conversation stays with its target.`,
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex --ruleset pol_default
   agentos routes put rte_canary --agent agt_triage --to local=95 --to globex=5 --on-failure avoid --ruleset pol_default
   agentos routes put rte_eu --file route.yaml`,

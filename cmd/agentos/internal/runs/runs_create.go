@@ -75,7 +75,7 @@ generated, so that a repeated request creates no second run.`,
 	f.flags(cmd)
 	f.addOptions(cmd)
 	flags.IntVar(&f.parallel, "max-parallel-calls", 0, "how many tool calls of one model response may run concurrently, at most 16")
-	flags.Var(&f.maxHops, "max-hops", "how many organisations it may cross, 0 to 3; 2 or more lets a partner's agent subcontract")
+	flags.Var(&f.maxHops, "max-hops", "how many organisations it may cross, 0 to 3; 2 or more lets a peer's agent subcontract")
 	flags.StringVar(&f.schema, "output-schema", "", "file with the JSON Schema that the answer must match")
 	flags.StringArrayVar(&f.labels, "label", nil, "label, KEY=VALUE; may be repeated")
 	flags.StringVar(&f.conversation, "conversation", "", "conversation to continue; the first run creates it")
