@@ -68,7 +68,7 @@ type reader struct {
 
 func newReader(t *testing.T) *reader {
 	a, b, c := newMachine(t, "a"), newMachine(t, "b"), newMachine(t, "c")
-	globex := newMachine(t, "agents")
+	globex := newMachine(t, "g")
 	provider := vendors.Start(t, "openai")
 
 	must(t, os.Symlink(a.home+"/invitation", globex.home+"/invitation"))
@@ -82,8 +82,8 @@ func newReader(t *testing.T) *reader {
 		machines: map[string]*machine{"a": a, "b": b, "c": c, "acme": a, "globex": globex},
 		actual: []string{
 			"a.acme.internal b.acme.internal c.acme.internal", a.host() + " " + b.host() + " " + c.host(),
-			"agents.globex.example:8421", fmt.Sprint("127.0.0.1:", globex.port+1),
-			"agents.globex.example", globex.host(),
+			"g.globex.example:8421", fmt.Sprint("127.0.0.1:", globex.port+1),
+			"g.globex.example", globex.host(),
 			"openai.key", "openai.key --url " + provider.URL,
 
 			// These parts of the output differ without root. TestSystemd_SetUp compares them.
@@ -157,7 +157,7 @@ func (r *reader) use(m *machine, command, shown string) {
 	var out harness.Outcome
 	attempt := func() bool {
 		out = m.try(command)
-		misplaced := staysLocal && strings.Contains(out.Stdout, " at stk_agents")
+		misplaced := staysLocal && strings.Contains(out.Stdout, " at stk_g")
 		return out.Code == wantCode && harness.Shows(out.Stdout, shown) && !misplaced
 	}
 
@@ -187,11 +187,13 @@ func (r *reader) prepareOtherTasks() {
 	initech.run("agentos offers put agt_summarizer --to acme/tnt_main --per-run 0.03 --repeatable")
 }
 
-// TestHowTo_Rehearsal runs the commands with which install.md rehearses a cluster on one machine.
+// TestHowTo_Rehearsal runs the commands with which install.md starts both organisations on one machine.
 func TestHowTo_Rehearsal(t *testing.T) {
 	t.Parallel()
-	m, b, c := newMachine(t, "a"), newMachine(t, "b"), newMachine(t, "c")
-	ports := strings.NewReplacer("9420", fmt.Sprint(m.port), "9430", fmt.Sprint(b.port), "9440", fmt.Sprint(c.port))
+	m, b, c, g := newMachine(t, "a"), newMachine(t, "b"), newMachine(t, "c"), newMachine(t, "g")
+	ports := strings.NewReplacer(
+		"9420", fmt.Sprint(m.port), "9430", fmt.Sprint(b.port), "9440", fmt.Sprint(c.port), "9450", fmt.Sprint(g.port),
+	)
 	_, rest := pathPage(t, "install.md")
 
 	var output string
@@ -200,7 +202,7 @@ func TestHowTo_Rehearsal(t *testing.T) {
 			m.launch(daemon)
 
 			// A reader takes a moment to type the next command.
-			directory := regexp.MustCompile(`(\w)/node.yaml`).FindStringSubmatch(daemon)[1]
+			directory := regexp.MustCompile(`(\w+)/node.yaml`).FindStringSubmatch(daemon)[1]
 			m.await("agentos admin status --data-dir " + directory + "/data 2>&1 | grep '^status'")
 			continue
 		}
@@ -215,5 +217,6 @@ func TestHowTo_Rehearsal(t *testing.T) {
 		}
 	}
 
-	m.run("agentos status", "stk_a", "stk_b")
+	m.run("agentos contexts use globex && agentos status", "stk_g")
+	m.run("agentos contexts use acme && agentos status", "stk_a", "stk_b")
 }

@@ -60,7 +60,7 @@ func TestPath_OneWordForAPeer(t *testing.T) {
 	}
 
 	// Flags, values and anchors keep their names.
-	names := regexp.MustCompile("--partner|\"origin\"|\"executor\"|`memory_owner: partner`|\\]\\([^)]*\\)")
+	names := regexp.MustCompile(`--partner|"origin"|"executor"|\]\([^)]*\)`)
 	otherWords := regexp.MustCompile(`(?i).{0,30}\b(partners?|sellers?|suppliers?|executors?|origin)\b.{0,30}`)
 
 	for source, text := range texts {
