@@ -152,8 +152,9 @@ func TestResponses_Refusal(t *testing.T) {
 		w.Header().Set("Content-Type", answer.Header.Get("Content-Type"))
 		fmt.Fprint(w, string(answer.Body))
 	}, "m")
-	got := relay.post(t, chatAPI, "m", hello).Str("choices.0.message.refusal") + streamedText(relay.post(t, chatAPI, "m", `"stream":true,`+hello))
-	if got != "I can't.I can't." {
+	got := relay.post(t, chatAPI, "m", hello).Str("choices.0.message.refusal")
+	got += " " + streamedText(relay.post(t, chatAPI, "m", `"stream":true,`+hello))
+	if got != "I can't. I can't." {
 		t.Errorf("got %q from two calls through another node, want the refusal once from each", got)
 	}
 }
@@ -182,6 +183,8 @@ func TestUnknownModel_Words(t *testing.T) {
 	for message, want := range map[string]string{
 		"Model not found: m": "not_found",
 		"The supported API model names are a or b, but you passed m.": "not_found",
+		"The model `m` has been retired.":                             "not_found",
+		"Bad text: the model m has been retired.":                     "invalid_request",
 		"Invalid value: Model not found: m":                           "invalid_request",
 		"Bad text. The supported API model names are a or b":          "invalid_request",
 		"`text`Model not found: m":                                    "invalid_request",

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
@@ -48,9 +49,20 @@ func actsSilently(reminded func(w http.ResponseWriter, r *http.Request)) script 
 func TestSilence_Reminder(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, suite.Binary(t), &harness.Starter{}, 1, "--tool-networks=127.0.0.0/8")
+	restart := func() {
+		c.Nodes[0].Kill(t)
+		c.Nodes[0].Launch(t)
+		c.Nodes[0].AwaitReady(t)
+	}
+
+	// The backend is removed at the end of the subtest, while the node still runs.
+	t.Run("anthropic", func(t *testing.T) { checkReminder(t, harness.NewTenant(t, c.Admin(t, 0), nil), restart) })
+}
+
+func checkReminder(t *testing.T, tn *harness.Tenant, restart func()) {
 	var reminders atomic.Int64
 	arrived := make(chan struct{})
-	s := startScriptedFor(t, harness.NewTenant(t, c.Admin(t, 0), nil), "anthropic", actsSilently(func(w http.ResponseWriter, r *http.Request) {
+	s := startScriptedFor(t, tn, "anthropic", actsSilently(func(w http.ResponseWriter, r *http.Request) {
 		if reminders.Add(1) == 1 {
 			close(arrived)
 			<-r.Context().Done()
@@ -62,10 +74,12 @@ func TestSilence_Reminder(t *testing.T) {
 
 	session := map[string]any{"conversation": map[string]any{"id": "cnv_mail"}}
 	runID := s.Create(t, "Send it.", session)
-	<-arrived
-	c.Nodes[0].Kill(t)
-	c.Nodes[0].Launch(t)
-	c.Nodes[0].AwaitReady(t)
+	select {
+	case <-arrived:
+	case <-time.After(time.Minute):
+		t.Fatal("the model got no reminder")
+	}
+	restart()
 
 	check := func(id string) {
 		t.Helper()

@@ -74,6 +74,7 @@ var byWords = []struct {
 	), NoModel},
 	// xAI's, DeepSeek's and OpenRouter's words. Later in a message, they may be a caller's that the server repeats.
 	{[]Kind{Invalid}, anyOf(`^model not found: `, `^the supported api model names are `, `^model \S+ does not exist$`), NoModel},
+	{[]Kind{Invalid}, anyOf(`^(the |this )?model (\S+ )?(has been|was) (deprecated|retired|decommissioned)\b`), NoModel},
 	{[]Kind{Denied}, anyOf("marketplace", "use case details", "bedrock:invokemodel"), NoModel},
 	{[]Kind{Failed}, anyOf(
 		"input is not supported", "must not be empty", "requires --jinja", "failed to parse tool call arguments",
@@ -204,7 +205,7 @@ func KindOf(status int) Kind {
 		return KeyRefused
 	case http.StatusForbidden:
 		return Denied
-	case http.StatusNotFound:
+	case http.StatusNotFound, http.StatusGone:
 		return NoModel
 	case http.StatusRequestEntityTooLarge:
 		return TooLong

@@ -104,7 +104,7 @@ func exceptionOf(r *recording, want *reading) string {
 	case r.API == "embeddings" && decode(r.Body).text("data.0.embedding") != "":
 		return "vectors in base64"
 	case status == "complete":
-		return "edited by hand"
+		return "a status that doesn't exist"
 	}
 	return ""
 }
