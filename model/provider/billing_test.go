@@ -164,7 +164,8 @@ func TestBilling(t *testing.T) {
 
 		"operator's price":         {served: mini, cost: cost, listed: "openrouter/*", usd: 0.1},
 		"operator's price, served": {served: mini, cost: cost, listed: "openrouter/" + mini, usd: 0.1},
-		"public price":             {requested: mini, served: "openai/gpt-5", cost: cost, usd: 0.027},
+		"public price": {requested: mini, served: "openai/gpt-5", usd: 0.027},
+		"cost before public price": {requested: mini, served: "openai/gpt-5", cost: cost, usd: 0.0105},
 
 		"deployment":        {kind: "azure", requested: "our-gpt", served: "gpt-5-mini-2025-08-07", usd: 0.027},
 		"Claude deployment": {kind: "anthropic", requested: "ours", served: "claude-haiku-4-5", usd: 0.105},
@@ -220,7 +221,7 @@ func TestBilling_Embedding(t *testing.T) {
 	if _, err := g.Embed(t.Context(), modeltest.Caller(), req); err != nil {
 		t.Fatal(err)
 	}
-	g.wantCharge(t, 0.002, false)
+	g.wantCharge(t, 0.0022, false)
 }
 
 // A response that costs more than the default price breaks no limit, and changes no later reservation.

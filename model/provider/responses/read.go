@@ -257,6 +257,10 @@ func (e *event) Scan(s *transport.Scanner) {
 			if !s.Null() {
 				e.Index = new(s.Int())
 			}
+		case "content_index":
+			if !s.Null() {
+				e.ContentIndex = s.Int()
+			}
 		case "item_id":
 			e.ItemID = s.Text()
 		case "delta":
