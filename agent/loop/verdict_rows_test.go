@@ -126,8 +126,10 @@ func gatewayRows() []verdictRow {
 		{"a missing ruleset", refused(like(fault.NotFound, "policy_id", "pol_x")), verdicts{"free", both, "given up", ""}},
 		{"no model for the agent's tools", refused(noTools), verdicts{"free", "seller", "replaced", ""}},
 		{"policy", refused(fault.New(fault.PolicyBlocked, "Blocked.")), verdicts{"counted", "", "", ""}},
-		{"a model that was just exchanged", answered(like(fault.Unavailable, "reason", "model_exchanged")),
-			verdicts{"free", both, "given up", "buyer streak"}},
+		{
+			"a model that was just exchanged", answered(like(fault.Unavailable, "reason", "model_exchanged")),
+			verdicts{"free", both, "given up", "buyer streak"},
+		},
 		{"an empty answer", finished("stop"), verdicts{"counted", both, "given up", "buyer streak"}},
 		{"a filtered answer", finished("content_filter"), verdicts{"counted", "", "", ""}},
 		{"no room for an answer", finished("length"), verdicts{"counted", "", "", ""}},

@@ -33,6 +33,10 @@ func TestPrice_Agreed(t *testing.T) {
 		if p.CacheWriteNUSD != nil {
 			got["write"] = *p.CacheWriteNUSD
 		}
+		for _, long := range p.Long {
+			got["long_input"] = long.InputNUSD
+			got["long_output"] = long.OutputNUSD
+		}
 
 		for rate, usd := range rates {
 			if want := int64(math.Round(usd * 1e9)); got[rate] != want {

@@ -164,7 +164,7 @@ func TestBilling(t *testing.T) {
 
 		"operator's price":         {served: mini, cost: cost, listed: "openrouter/*", usd: 0.1},
 		"operator's price, served": {served: mini, cost: cost, listed: "openrouter/" + mini, usd: 0.1},
-		"public price": {requested: mini, served: "openai/gpt-5", usd: 0.027},
+		"public price":             {requested: mini, served: "openai/gpt-5", usd: 0.027},
 		"cost before public price": {requested: mini, served: "openai/gpt-5", cost: cost, usd: 0.0105},
 
 		"deployment":        {kind: "azure", requested: "our-gpt", served: "gpt-5-mini-2025-08-07", usd: 0.027},

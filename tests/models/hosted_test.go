@@ -19,7 +19,7 @@ func sendsChannel(w http.ResponseWriter, _ *http.Request, _ int, body string) {
 	thought := chunk(`"reasoning":"Plan. ","channel":"analysis"`, "")
 	switch {
 	case strings.Contains(body, `"channel"`):
-		refuse(w, 400, "'messages.1' : for 'role:assistant' the following must be satisfied[('messages.1' : property 'channel' is unsupported)]")
+		refuse(w, 400, "'messages.1' : property 'channel' is unsupported")
 	case strings.Contains(body, `"role":"tool"`):
 		completion(w, body, `"content":"Fine."`, "stop")
 	default:
@@ -56,7 +56,8 @@ func TestChannel(t *testing.T) {
 		all := frames(s.post(t, responsesAPI, "m", `"stream":true,"tools":[{"type":"function","name":"kv_get"}],`+helloInput))
 		items, _ := all[len(all)-1].At("response.output").([]any)
 		result := map[string]any{"type": "function_call_output", "call_id": "call_1", "output": "1"}
-		back = s.Do(t, "POST", responsesAPI, map[string]any{"model": s.name + "/m", "input": append(append(say("Hello."), items...), result)})
+		input := slices.Concat(say("Hello."), items, []any{result})
+		back = s.Do(t, "POST", responsesAPI, map[string]any{"model": s.name + "/m", "input": input})
 		if back.Status != 200 {
 			t.Errorf("%s, a response: %s", kind, back.Body)
 		}
@@ -105,7 +106,8 @@ func TestThinkingSwitches(t *testing.T) {
 		a := s.post(t, c.path, "claude-opus-4-6", c.members+","+helloAt[c.path])
 		sent := s.sent(t)
 
-		got := []string{sent.Str("thinking.type"), sent.Str("reasoning_effort") + sent.Str("output_config.effort"), strings.Join(ignored(a), ", ")}
+		sentEffort := sent.Str("reasoning_effort") + sent.Str("output_config.effort")
+		got := []string{sent.Str("thinking.type"), sentEffort, strings.Join(ignored(a), ", ")}
 		if want := []string{c.thinking, c.effort, c.ignored}; a.Status != 200 || !slices.Equal(got, want) {
 			t.Errorf("%s, %s: got %d and %q, want 200 and %q", c.kind, c.members, a.Status, got, want)
 		}

@@ -21,7 +21,8 @@ func giveMailTool(t *testing.T, s *scripted, idempotent bool) *mcpserver.Server 
 		Name: "send", InputSchema: map[string]any{"type": "object"},
 		Call: func(http.ResponseWriter, *http.Request, mcpserver.Call) any { return mcpserver.Text("ok") },
 	})
-	s.Want(t, 201, "PUT", "/v1/tools/tool.s", harness.JSON(`{"tool":{"kind":"mcp","idempotent":%t,"config":{"url":%q}}}`, idempotent, server.URL))
+	s.Want(t, 201, "PUT", "/v1/tools/tool.s",
+		harness.JSON(`{"tool":{"kind":"mcp","idempotent":%t,"config":{"url":%q}}}`, idempotent, server.URL))
 	s.Want(t, 200, "PUT", "/v1/agents/"+s.Agent, harness.JSON(`{"agent":{"model_ref":"%s/m","tool_ids":["tool.s"]}}`, s.name))
 	return server
 }

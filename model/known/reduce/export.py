@@ -62,6 +62,11 @@ def agreed_rates(entry, prices):
         if per_token is None or per_million is None:
             continue
 
+        for tier in getattr(per_million, "tiers", [])[-1:]:
+            long_per_token = entry.get(f"{litellm_name}_above_{round(tier.start / 1000)}k_tokens", math.nan)
+            if name in ("input", "output") and math.isclose(long_per_token * 1e6, float(tier.price), rel_tol=1e-9):
+                rates["long_" + name] = float(tier.price)
+
         per_million = float(getattr(per_million, "base", per_million))
         if math.isclose(per_token * 1e6, per_million, rel_tol=1e-9):
             rates[name] = per_million

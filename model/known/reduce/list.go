@@ -41,7 +41,8 @@ func (l list) add(name string, context int64, price *meter.Price) *named {
 	return m
 }
 
-// update takes the price p of genai-prices if the model has none, or if p only adds the prices of the cache.
+// update takes the price p of genai-prices if the model has none, or if p only adds the prices of the
+// cache or of long inputs.
 func (m *named) update(p *meter.Price) {
 	old := m.Price
 	if old == nil {
@@ -50,10 +51,18 @@ func (m *named) update(p *meter.Price) {
 	}
 
 	same := old.InputNUSD == p.InputNUSD && old.OutputNUSD == p.OutputNUSD
-	plain := old.CachedInputNUSD == old.InputNUSD && old.CacheWriteNUSD == nil && len(old.Long) == 0
-	if same && plain {
-		m.Price = p
+	if !same || len(old.Long) > 0 {
+		return
 	}
+
+	if old.CachedInputNUSD == old.InputNUSD && old.CacheWriteNUSD == nil {
+		m.Price = p
+		return
+	}
+
+	completed := *old
+	completed.Long = p.Long
+	m.Price = &completed
 }
 
 // addPrevious adds what only the previous models.json has. The lists drop a model that a service may

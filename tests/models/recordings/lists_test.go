@@ -14,7 +14,8 @@ import (
 )
 
 // unfit matches the listed models that had been shut down in January 2027, or that aren't general chat models.
-var unfit = regexp.MustCompile(`chat-latest$|codex|^gpt-3\.5|^gpt-4($|-)|^gpt-5($|-)|^o\d|^deepseek-v4-flash|^llama-3|^mistral-medium-250|` +
+var unfit = regexp.MustCompile(`chat-latest$|codex|^gpt-3\.5|^gpt-4($|-)|^gpt-5($|-)|^o\d|` +
+	`^deepseek-v4-flash|^llama-3|^mistral-medium-250|` +
 	`^claude-(sonnet|opus)-4-(1|5|2025)|audio|image|search|guard|voxtral|orpheus|compound|code|embed`)
 
 // TestLists connects each recorded list of models. Every tier must get a general chat model that is
@@ -81,7 +82,8 @@ func (s *listedService) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	// The first answer of each API calls the tool.
 	answers := map[string][2]string{
 		"chat": {
-			`{"choices":[{"message":{"tool_calls":[{"id":"c1","function":{"name":"echo","arguments":"{}"}}]},"finish_reason":"tool_calls"}]}`,
+			`{"choices":[{"message":{"tool_calls":[{"id":"c1","function":{"name":"echo","arguments":"{}"}}]},` +
+				`"finish_reason":"tool_calls"}]}`,
 			`{"choices":[{"message":{"content":"Fine."},"finish_reason":"stop"}]}`,
 		},
 		"responses": {
