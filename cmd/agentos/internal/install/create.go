@@ -171,9 +171,6 @@ func (s *session) checkFounder(ctx context.Context, f createFlags, who machine.I
 // checkNoOtherNode fails if a node answers at one of the cluster's other addresses.
 func (s *session) checkNoOtherNode(ctx context.Context) error {
 	addresses := unique(s.options.Join)
-	if s.running(ctx) {
-		addresses = slices.DeleteFunc(addresses, func(address string) bool { return address == s.options.ClusterAdvertise })
-	}
 
 	nodes := make([]string, len(addresses))
 	var probes sync.WaitGroup
@@ -182,11 +179,25 @@ func (s *session) checkNoOtherNode(ctx context.Context) error {
 	}
 	probes.Wait()
 
+	if i := slices.Index(addresses, s.options.ClusterAdvertise); i >= 0 && nodes[i] != "" && s.answersItself(ctx) {
+		nodes[i] = ""
+	}
+
 	if found := cmp.Or(nodes...); found != "" {
 		return conflict("to enter its cluster, run agentos cluster add on a member, and agentos cluster join here; "+
 			"otherwise stop that node (for the demo: agentos down)", "refusing to create a second cluster. %s is running", found)
 	}
 	return ctx.Err()
+}
+
+// answersItself reports whether the node that has answered at this machine's cluster address is its own.
+// The node of a prepared machine may be starting, and then answers there before it opens its socket.
+func (s *session) answersItself(ctx context.Context) bool {
+	if s.own["cluster-advertise"] == "" {
+		return s.running(ctx)
+	}
+
+	return s.awaitRunning(ctx, launchPatience)
 }
 
 // writeFounder writes the files of the first node. The settings come last, because they make it start.

@@ -65,11 +65,15 @@ func (s *session) start(ctx context.Context, f startFlags) (bool, error) {
 		s.say("%s is not running; waiting up to %v for its start", s.options.StackID, patience)
 	}
 
-	wait, cancel := context.WithTimeout(ctx, patience)
+	return s.awaitRunning(ctx, patience), ctx.Err()
+}
+
+// awaitRunning reports whether the node's socket accepts a connection within the given time.
+func (s *session) awaitRunning(ctx context.Context, patience time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 
-	err := retry.Poll(wait, pollInterval, func() bool { return s.running(wait) })
-	return err == nil, ctx.Err()
+	return retry.Poll(ctx, pollInterval, func() bool { return s.running(ctx) }) == nil
 }
 
 // startRows say what remains to be done for a node that doesn't run.
