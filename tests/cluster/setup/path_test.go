@@ -200,10 +200,6 @@ func TestHowTo_Rehearsal(t *testing.T) {
 	for command, shown := range harness.ConsoleCommands(ports.Replace(rest)) {
 		if daemon, ok := strings.CutSuffix(command, " &\n"); ok {
 			m.launch(daemon)
-
-			// A reader takes a moment to type the next command.
-			directory := regexp.MustCompile(`(\w+)/node.yaml`).FindStringSubmatch(daemon)[1]
-			m.await("agentos admin status --data-dir " + directory + "/data 2>&1 | grep '^status'")
 			continue
 		}
 
