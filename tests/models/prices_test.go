@@ -3,6 +3,7 @@ package models_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/harness"
@@ -75,5 +76,29 @@ func TestPrices_Hosted(t *testing.T) {
 		if got := fmt.Sprint(run.At("run.usage.cost_usd")); got != c.want || run.Str("run.status") != "completed" {
 			t.Errorf("%s: got %s USD, want %s: %s", c.limit, got, c.want, run.Body)
 		}
+	}
+}
+
+// TestPrices_Sold checks that a buyer pays the price of its offer and learns no other, while its seller's
+// usage has the cost that OpenRouter reports.
+func TestPrices_Sold(t *testing.T) {
+	t.Parallel()
+	const mini = "openai/gpt-4o-mini"
+	seller := harness.NewTenant(t, harness.Up(t, suite.Binary(t)).Admin(t), nil)
+	s := startScriptedFor(t, seller, "openrouter", costs(`,"cost":0.7654321`), mini)
+	s.Want(t, 200, "PUT", "/v1/agents/"+s.Agent, harness.JSON(`{"agent":{"model_ref":"%s/%s"}}`, s.name, mini))
+
+	run, events := s.Customer(t, s.ID+"_buyer").Complete(t, "Go.", nil)
+	seen := string(run.Body)
+	for _, e := range events {
+		seen += e.Raw
+	}
+
+	if got := fmt.Sprint(run.At("run.usage.cost_usd")); got != "0.25" || strings.Contains(seen, "0.7654321") {
+		t.Errorf("the buyer pays %s USD, want the offer's 0.25 and nothing of the seller's cost: %s", got, seen)
+	}
+
+	if usage := s.Want(t, 200, "GET", "/v1/usage?consistency=linearizable", nil); !strings.Contains(string(usage.Body), "0.7654321") {
+		t.Errorf("the seller's usage lacks the reported cost: %s", usage.Body)
 	}
 }

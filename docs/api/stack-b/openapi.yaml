@@ -1353,8 +1353,8 @@ components:
               items: {type: string, minLength: 1}
         seed: {type: integer, format: int64, nullable: true}
         reasoning_effort: {type: string, nullable: true, description: "How long the model should think, in its vendor's words, such as `low`. Models without such a setting ignore it."}
-        thinking: {description: "DeepSeek's switch, an object with `type`. It sets `reasoning_effort` if that is absent. Another form is ignored."}
-        reasoning: {description: "OpenRouter's switch, an object with `effort`, `max_tokens` or `enabled`. It sets `reasoning_effort` if nothing else does. Another form is ignored."}
+        thinking: {x-agentos-untyped: "A value of any other form is ignored.", description: "DeepSeek's switch, an object with `type`. It sets `reasoning_effort` if that is absent."}
+        reasoning: {x-agentos-untyped: "A value of any other form is ignored.", description: "OpenRouter's switch, an object with `effort`, `max_tokens` or `enabled`. It sets `reasoning_effort` if nothing else does."}
         response_format:
           type: object
           nullable: true
