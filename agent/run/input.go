@@ -151,6 +151,11 @@ func TaskOf(input []model.Message) int {
 // SetDefaults fills in what follows from the rest.
 func (in *Input) SetDefaults() {
 	in.Type = cmp.Or(in.Type, TextInput)
+	if len(in.Messages) == 0 { // generated clients send an empty list, which earlier releases refuse
+		in.Messages = nil
+	}
+	in.Tools = withoutNullSchemas(in.Tools)
+
 	for i := range in.Messages {
 		if m := &in.Messages[i]; len(m.Content) == 0 && m.mayBeEmpty() {
 			m.Content = []Part{{Type: TextPart}} // readers expect a part
@@ -172,7 +177,7 @@ func (in *Input) Validate() error {
 	switch {
 	case in.Type != TextInput && in.Type != MessagesInput:
 		return fault.Invalid("input.type", "input.type must be \"text\" or \"messages\".")
-	case in.Type == TextInput && in.Messages != nil:
+	case in.Type == TextInput && len(in.Messages) > 0:
 		return fault.Invalid("input.messages", "input.type must be \"messages\" when input.messages is set.")
 	case len(in.Text) > MaxInput:
 		return fault.New(fault.PayloadTooLarge,

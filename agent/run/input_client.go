@@ -34,6 +34,23 @@ type ClientTool struct {
 	Strict      bool            `json:"strict,omitempty"`
 }
 
+func (t ClientTool) hasNullSchema() bool { return string(t.InputSchema) == "null" }
+
+// withoutNullSchemas returns tools in which a null schema is omitted. It doesn't modify its argument.
+func withoutNullSchemas(tools []ClientTool) []ClientTool {
+	if !slices.ContainsFunc(tools, ClientTool.hasNullSchema) {
+		return tools
+	}
+
+	tools = slices.Clone(tools)
+	for i := range tools {
+		if tools[i].hasNullSchema() {
+			tools[i].InputSchema = nil
+		}
+	}
+	return tools
+}
+
 // Parameters are the creator's settings for the run's model calls. The agent's own take precedence.
 type Parameters struct {
 	Temperature       *float64 `json:"temperature,omitempty"`
@@ -89,7 +106,7 @@ func (in *Input) validateTools() error {
 			return fault.Invalid(field+".name", "Tool names in input.tools must be unique.")
 		case !utf8.ValidString(t.Description):
 			return fault.Invalid(field+".description", "description must be valid UTF-8.")
-		case len(t.InputSchema) > 0 && !isObject(t.InputSchema):
+		case len(t.InputSchema) > 0 && !t.hasNullSchema() && !isObject(t.InputSchema):
 			return fault.Invalid(field+".input_schema", "input_schema must be a JSON object.")
 		}
 		names[t.Name] = true

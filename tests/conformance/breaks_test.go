@@ -101,7 +101,10 @@ func TestLint_NamesThePlace(t *testing.T) {
 		{"required", smallDoc, "required: [name, colour]", "required: [name, color]", []string{smallDoc, "/components/schemas/ThingRequest/properties/thing", `"color"`}},
 		{"no type", smallDoc, "size: {type: integer, nullable: true}", "size: {description: A number.}", []string{"/properties/size", "a type"}},
 		{"untyped with a type", smallDoc, "Colour: {", "Colour: {x-agentos-untyped: any JSON, ", []string{"/Colour", "x-agentos-untyped"}},
-		{"open object", smallDoc, "{type: object, additionalProperties: {type: string}}", "{type: object}", []string{"/properties/labels", "additionalProperties"}},
+		{
+			"open object", smallDoc, "{type: object, additionalProperties: {type: string},", "{type: object,",
+			[]string{"/properties/labels", "additionalProperties"},
+		},
 		{
 			"object in a nullable schema", smallDoc, "    ThingRequest:\n", "    ThingRequest:\n      nullable: true\n",
 			[]string{"/ThingRequest/properties/thing", "a name of its own"},
@@ -109,6 +112,15 @@ func TestLint_NamesThePlace(t *testing.T) {
 		{
 			"nullable boolean", smallDoc, "size: {type: integer, nullable", "size: {type: boolean, enum: [false], nullable",
 			[]string{"/properties/size", "no enum"},
+		},
+		{"optional map", smallDoc, ", x-agentos-empty: omitted", "", []string{"/properties/labels", "must be nullable"}},
+		{
+			"optional list", smallDoc, "depth: {type: integer, minimum: 1, default: 2}", "tags: {type: array, items: {type: string}}",
+			[]string{"/properties/tags", "must be nullable"},
+		},
+		{
+			"empty is refused", smallDoc, "x-agentos-empty: omitted", "x-agentos-empty: omitted, minProperties: 1",
+			[]string{"/properties/labels", "must accept"},
 		},
 		{
 			"schema named Response", smallDoc, "    ThingRequest:\n", "    Response: {type: string}\n    ThingRequest:\n",

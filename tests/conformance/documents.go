@@ -134,7 +134,7 @@ func LoadAll(t Tree) ([]*Document, error) {
 }
 
 // Strict makes the documents reject undocumented members of objects, except where they explicitly allow additional ones. A schema
-// without a type accepts null, as OpenAPI 3.0.3 says; the library wants that marked.
+// without a type accepts null, as OpenAPI 3.0.3 says; the library wants that marked. They reject a null that is never returned.
 func Strict(docs []*Document) {
 	no := false
 	for _, d := range docs {
@@ -145,6 +145,9 @@ func Strict(docs []*Document) {
 			}
 			if s.Type == nil && len(s.OneOf)+len(s.AnyOf)+len(s.AllOf) == 0 {
 				s.Nullable = true
+			}
+			if neverReturnsNull(s) {
+				s.Nullable = false
 			}
 		})
 	}

@@ -144,6 +144,7 @@ func TestGenerated(t *testing.T) {
 			if o.Body() != nil {
 				g.faults(t)
 				g.extras(t)
+				g.unsetContainers(t)
 				g.sound(t, rounds)
 			}
 			w.restore()

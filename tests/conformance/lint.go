@@ -48,6 +48,7 @@ func Lint(t Tree, docs []*Document) []string {
 		}
 		l.schemas(d)
 		l.generatable(d)
+		l.emptyContainers(d)
 	}
 	return l.found
 }

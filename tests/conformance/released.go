@@ -100,6 +100,9 @@ func breaks(old, now *Document) []string {
 		d.inlineEvents()
 		d.schemas(func(_ string, s *openapi3.Schema) {
 			s.Default = defaultOf(s)
+			if neverReturnsNull(s) { // Strict holds the responses to that
+				s.Nullable = false
+			}
 			if s.Type == nil && len(s.Enum)+len(s.OneOf)+len(s.AnyOf)+len(s.AllOf) == 0 {
 				s.Nullable = true // without a type, nullable has no meaning and null is valid (OpenAPI 3.0.3, Schema Object)
 			}

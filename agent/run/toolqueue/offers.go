@@ -37,6 +37,10 @@ func encodeOffers(offers []Offer) ([]byte, error) {
 	}
 	for i := range offers {
 		o, field := &offers[i], fmt.Sprintf("fetch.offers[%d]", i)
+		if string(o.InputSchema) == "null" {
+			o.InputSchema = nil
+		}
+
 		schema := bytes.TrimSpace(o.InputSchema)
 		switch {
 		case o.Name == "" || len(o.Name) > maxOfferName || !utf8.ValidString(o.Name):

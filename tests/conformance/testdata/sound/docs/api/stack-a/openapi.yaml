@@ -108,8 +108,8 @@ components:
             colour: {$ref: "#/components/schemas/Colour"}
             size: {type: integer, minimum: 1, maximum: 9}
             depth: {type: integer, minimum: 1, default: 2}
-            labels: {type: object, additionalProperties: {type: string}}
-            parts: {type: array, maxItems: 3, items: {$ref: "../common.yaml#/components/schemas/Name"}}
+            labels: {type: object, additionalProperties: {type: string}, x-agentos-empty: omitted}
+            parts: {type: array, nullable: true, maxItems: 3, items: {$ref: "../common.yaml#/components/schemas/Name"}}
     ThingResponse:
       type: object
       required: [thing, tenant_id, correlation_id]
