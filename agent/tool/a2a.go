@@ -77,7 +77,11 @@ type a2aState struct {
 	// Asked identifies the last question.
 	Asked       string `json:"asked,omitempty"`
 	NoQuestions bool   `json:"no_questions,omitempty"`
-	// Kept is the question in the response to the last message, which a poll may lack, or nil.
+	// Polled identifies the last question as a poll shows it, which differs from Asked if it was kept.
+	Polled string `json:"polled,omitempty"`
+	// Lingering says that the response to the last answer still required input, and had no new question.
+	Lingering bool `json:"lingering,omitempty"`
+	// Kept is the last question that a response to a message had, which a poll may lack, or nil.
 	Kept *keptQuestion `json:"kept,omitempty"`
 	// Prompts are those of the last question, with the answers that have not been sent yet.
 	Prompts a2a.Prompts `json:"prompts,omitempty"`
@@ -288,6 +292,9 @@ func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Messa
 	}
 
 	prompts := c.state.Prompts
+	if prompts.IsOwnReply(in.Answer) {
+		prompts = nil
+	}
 	if !prompts.Answer(in.Answer) {
 		c.state.Asked = "" // or the poll would wait for the agent to take an answer
 		return nil, m, &Pending{State: c.state.encode()}

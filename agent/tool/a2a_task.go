@@ -42,12 +42,9 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	}
 	task, err := get(bounded, c.state.TaskID)
 
-	kept := c.state.Kept
-	if err != nil || task.Explained {
-		kept = nil
-	}
-	if kept != nil {
-		task.StatusID = kept.ID
+	var asked askedQuestion
+	if err == nil {
+		asked = c.state.questionIn(task)
 	}
 
 	switch {
@@ -59,13 +56,13 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 		failure := *fault.Of(err)
 		failure.Message += " " + CheckFirst
 		status.Err = failure.Unknown()
-	case task.State == a2a.InputRequired && c.state.Answers > 0 && task.StatusID == c.state.Asked && age < oldQuestionGrace:
+	case task.State == a2a.InputRequired && asked.answered && age < oldQuestionGrace:
 	case task.State == a2a.InputRequired && !c.state.NoQuestions:
 		task.Prompts.Restore(c.state.Prompts)
 		c.state.Prompts = task.Prompts
-		c.state.Asked = task.StatusID
+		c.state.ask(asked)
 		status.State = c.state.encode()
-		status.Question, status.Err = questionOf(task, kept)
+		status.Question, status.Err = questionOf(task, asked.kept)
 	case task.State == a2a.InputRequired, task.State == a2a.AuthRequired:
 		c.cancel(ctx) // nobody can give the agent what it waits for
 		fallthrough
@@ -81,16 +78,58 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	return status
 }
 
-// keepQuestion stores the question in the response to a message, in place of an earlier one.
-func (c *a2aCall) keepQuestion(task *a2a.Task) {
-	c.state.Kept = nil
+// askedQuestion is what a polled task asks, if it requires input.
+type askedQuestion struct {
+	// id identifies the question, and polledID what the poll has of it.
+	id, polledID string
+	// kept, unless nil, stands in for what the poll lacks.
+	kept *keptQuestion
+	// answered says that the agent has got an answer to the question.
+	answered bool
+}
 
-	former := c.state.Answers > 0 && task.StatusID == c.state.Asked // the agent hasn't read the answer yet
-	if task.State != a2a.InputRequired || former {
+// questionIn returns the question of a polled task.
+func (s *a2aState) questionIn(task *a2a.Task) askedQuestion {
+	blank := !task.Explained && task.Question() == ""
+	nothingNew := blank || task.StatusID == s.Polled || task.StatusID == s.Asked
+	movedOn := s.Lingering && !nothingNew
+
+	q := askedQuestion{id: task.StatusID, polledID: task.StatusID}
+	if s.Kept != nil && !task.Explained && !movedOn {
+		q.kept = s.Kept
+		q.id = s.Kept.ID
+	}
+
+	lingers := s.Lingering && nothingNew
+	repeated := s.Answers > 0 && q.id == s.Asked
+	q.answered = lingers || repeated
+	return q
+}
+
+// ask records that a question is being asked.
+func (s *a2aState) ask(q askedQuestion) {
+	if s.Lingering { // Kept is still the former question
+		s.Kept = q.kept
+	}
+
+	s.Lingering = false
+	s.Asked = q.id
+	s.Polled = q.polledID
+}
+
+// keepQuestion stores the question in the response to a message, in place of an earlier one. The earlier
+// one stays while the task requires input and asks nothing new, since the agent hasn't read the answer yet.
+func (c *a2aCall) keepQuestion(task *a2a.Task) {
+	if task.State != a2a.InputRequired {
+		c.state.Kept = nil
+		c.state.Lingering = false
 		return
 	}
 
-	if text, _ := CutText(task.OwnQuestion(), maxAgentQuestion); text != "" {
+	text, _ := CutText(task.OwnQuestion(), maxAgentQuestion)
+	nothingNew := text == "" || task.StatusID == c.state.Asked
+	c.state.Lingering = c.state.Answers > 0 && nothingNew
+	if text != "" && !c.state.Lingering {
 		c.state.Kept = &keptQuestion{ID: task.StatusID, Text: text}
 	}
 }

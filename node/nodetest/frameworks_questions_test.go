@@ -50,6 +50,7 @@ func TestFrameworks_Questions(t *testing.T) {
 		again        = "The answer was not a clear yes or no. "
 		order        = `Should the agent call order? Answer yes or no. The arguments are {"article":"lamp"}`
 		pay          = `Should the agent call pay? Answer yes or no. It costs 10 euros. The arguments are {"article":"lamp"}`
+		plainPay     = `Should the agent call pay? Answer yes or no. The arguments are {"article":"lamp"}`
 	)
 	cases := map[string]struct {
 		exchanges []exchange
@@ -79,7 +80,21 @@ func TestFrameworks_Questions(t *testing.T) {
 			[]exchange{{"colour: Which colour?", `"blue"`}, {"size: Which size?", `{"cm":40}`}},
 			strandsReply("i1", `"blue"`) + "," + strandsReply("i2", `{"cm":40}`),
 		},
-		"question-with-thought": {[]exchange{{"Which colour?", `"blue"`}}, `{"text":"blue"}`},
+		"kagent-confirm": {[]exchange{{order, `"perhaps"`}, {again + order, `"yes"`}}, `{"data":{"decision_type":"approve"}}`},
+		"kagent-refuse":  {[]exchange{{order, `"no"`}}, `{"data":{"decision_type":"reject"}}`},
+		"kagent-json": {
+			[]exchange{{order, `{"decision_type":"reject","rejection_reason":"red"}`}},
+			`{"data":{"decision_type":"reject","rejection_reason":"red"}}`,
+		},
+		"kagent-two": {
+			[]exchange{{order, `"yes"`}, {plainPay, `"no"`}},
+			`{"data":{"decision_type":"batch","decisions":{"c1":"approve","c2":"reject"}}}`,
+		},
+		// A yes must not approve a call that was refused, or that nobody has seen.
+		"kagent-two-without-ids": {[]exchange{{order, `"yes"`}, {plainPay, `"no"`}}, `{"data":{"decision_type":"reject"}}`},
+		"kagent-unusable":        {[]exchange{{"The agent needs more input.", `"yes"`}}, `{"text":"yes"}`},
+		"agentscope-question":    {[]exchange{{"Which colour?", `"blue"`}}, `{"text":"blue"}`},
+		"question-with-thought":  {[]exchange{{"Which colour?", `"blue"`}}, `{"text":"blue"}`},
 		// The buyer must not be able to supply the result of one of the seller's tools.
 		"long-running-tool": {[]exchange{{"The agent needs more input.", `"approved"`}}, `{"text":"approved"}`},
 	}

@@ -46,14 +46,8 @@ type Message struct {
 }
 
 // content returns the parts with which the message begins.
-func (m *Message) content() (parts sdk.ContentParts) {
-	for _, p := range m.Answered {
-		if p.Answer != nil {
-			parts = append(parts, p.reply())
-		}
-	}
-
-	switch {
+func (m *Message) content() sdk.ContentParts {
+	switch parts := m.Answered.replies(); {
 	case len(parts) > 0:
 		return parts
 	case m.Data != nil:
@@ -94,7 +88,7 @@ func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
 	for name, value := range m.Metadata {
 		request.Message.SetMeta(name, value)
 	}
-	task, err := c.call(func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
+	task, err := c.call(ctx, func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
 		return t.SendMessage(ctx, params, request)
 	})
 	if err == nil && len(m.Files) > 0 && task.lacksMessage() && task.ArtifactQuestion == "" {
@@ -127,21 +121,23 @@ func (c *Client) GetWithoutFiles(ctx context.Context, taskID string) (*Task, err
 
 func (c *Client) get(ctx context.Context, taskID string, withFiles bool) (*Task, error) {
 	request := &sdk.GetTaskRequest{Tenant: c.card.Tenant, ID: sdk.TaskID(taskID), HistoryLength: historyLength(withFiles)}
-	return c.call(func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
+	return c.call(ctx, func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
 		return t.GetTask(ctx, params, request)
 	})
 }
 
 // Cancel asks the agent to cancel a task, and returns the task as it is then.
 func (c *Client) Cancel(ctx context.Context, taskID string) (*Task, error) {
-	return c.call(func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
+	return c.call(ctx, func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
 		return t.CancelTask(ctx, params, &sdk.CancelTaskRequest{Tenant: c.card.Tenant, ID: sdk.TaskID(taskID)})
 	})
 }
 
 // call makes a request in the card's version. Many cards name the wrong one, so a JSON-RPC request
 // that is refused for its version, and therefore had no effect, is made again in the other.
-func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessageResult, error)) (_ *Task, err error) {
+func (c *Client) call(
+	ctx context.Context, do func(transport, a2aclient.ServiceParams) (sdk.SendMessageResult, error),
+) (_ *Task, err error) {
 	defer func() { // the SDK dereferences a null among an error's details
 		if p := recover(); p != nil {
 			err = c.translate("the agent", fmt.Errorf("%v", p))
@@ -183,6 +179,10 @@ func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessa
 	if len(task.ID) > maxID || len(task.ContextID) > maxID || task.ID == "" && !task.State.Final() ||
 		c.card.Binding == rest && !pathSegment(task.ID) {
 		return nil, c.translate(target.Host, errors.New("the remote A2A agent returned an invalid task id or context id"))
+	}
+
+	if unknown := unknownMetadataIn(ctx); unknown != nil {
+		unknown.add(&c.o, partsRead(task.State, result))
 	}
 	return task, nil
 }

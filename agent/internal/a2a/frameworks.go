@@ -3,6 +3,7 @@ package a2a
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	sdk "github.com/a2aproject/a2a-go/v2/a2a"
@@ -12,43 +13,67 @@ import (
 )
 
 // This file has all that is particular to a framework: Google's ADK, Strands, Pydantic AI, Mastra,
-// LangGraph and the JavaScript SDK. The protocol has no terms for these things, so each has its own
-// conventions.
+// LangGraph, kagent and the JavaScript SDK. The protocol has no terms for these things, so each has its
+// own conventions.
 
 // ResourceKey is the name in a message's metadata under which Mastra expects the owner of its working
 // memory. Without it, all callers are one user.
 const ResourceKey = "resourceId"
 
-// Names in ADK's metadata.
+// Names and values in the metadata of ADK, and of kagent, which is built on it.
 const (
-	adkPrefix  = "adk_"
-	adkThought = "adk_thought"
-	adkType    = "adk_type"
-)
-
-// The adkType of a function's call and of its result.
-const (
-	adkCall     = "function_call"
+	adkPrefix   = "adk_"
+	adkType     = "adk_type"
 	adkResponse = "function_response"
+	kagentType  = "kagent_type"
 )
 
-// purposeOf returns what a part is for, according to its metadata.
+// purposeOf returns what a part is for, according to its metadata. Of several marks, the one with the
+// highest purpose counts.
 func purposeOf(p *sdk.Part) purpose {
-	_, hasThinkingID := p.Metadata["thinking_id"]
-	pydanticThought := hasThinkingID && p.Metadata["type"] == "thinking"
-	if pydanticThought || p.Metadata[adkThought] == true {
-		return reasoning
+	highest := forCaller
+	for name, value := range p.Metadata {
+		marked, _ := readMark(name, value)
+		highest = max(highest, marked)
+	}
+	return highest
+}
+
+// readMark returns the purpose that one entry of a part's metadata gives it, and whether the entry is
+// a known mark. Frameworks use the same words behind prefixes of their own, so only the last word of
+// the name counts.
+func readMark(name string, value any) (_ purpose, known bool) {
+	switch name[strings.LastIndexByte(name, '_')+1:] {
+	case "thought":
+		if value == true {
+			return reasoning, true
+		}
+		return forCaller, value == false
+	case "type":
+		return readType(name, value)
+	}
+	return forCaller, false
+}
+
+func readType(name string, value any) (_ purpose, known bool) {
+	switch value {
+	case "thinking":
+		return reasoning, true
+	case "function_call", "tool_call", "tool_use", "executable_code":
+		return toolCall, true
+	case adkResponse, "tool_result", "code_execution_result":
+		return toolResult, true
 	}
 
-	switch p.Metadata[adkType] {
-	case nil:
-		return forCaller
-	case adkCall, "tool_call", "executable_code":
-		return toolCall
-	default: // so that a type that ADK adds later doesn't reach a buyer beside the answer
-		return toolResult
+	if name == adkType && value != nil { // so that a type that ADK adds later doesn't reach a buyer beside the answer
+		return toolResult, true
 	}
+	return forCaller, value == "text"
 }
+
+// alwaysGetsResult reports whether the framework of a tool's call also sends its result, so that
+// nothing between the two is the answer. Others, such as AgentScope, may send only the call.
+func alwaysGetsResult(call *sdk.Part) bool { return call.Metadata[adkType] != nil }
 
 // isException reports whether a framework has failed a task because the agent's code raised an
 // exception. text is that of the status.
@@ -91,12 +116,13 @@ func hasADKName(metadata map[string]any) bool {
 
 // The kinds of prompts.
 const (
-	adkInput         promptKind = "adk_input"
-	adkConfirmation  promptKind = "adk_confirmation"
-	strandsInterrupt promptKind = "strands_interrupt"
+	adkInput           promptKind = "adk_input"
+	kagentConfirmation promptKind = "kagent_confirmation"
+	adkConfirmation    promptKind = "adk_confirmation"
+	strandsInterrupt   promptKind = "strands_interrupt"
 )
 
-func (k promptKind) yesOrNo() bool { return k == adkConfirmation }
+func (k promptKind) yesOrNo() bool { return k == adkConfirmation || k == kagentConfirmation }
 
 // promptsOf returns the prompts in the message of a task that requires input. text is the message's text.
 func promptsOf(parts sdk.ContentParts, text string) (prompts Prompts) {
@@ -107,13 +133,19 @@ func promptsOf(parts sdk.ContentParts, text string) (prompts Prompts) {
 
 		data, isData := p.Content.(sdk.Data)
 		switch {
-		case isData && p.Metadata[adkType] == adkCall:
-			prompts = append(prompts, adkPrompts(rawjson.MustMarshal(data.Value))...)
+		case isData && purposeOf(p) == toolCall:
+			ofKagent := p.Metadata[kagentType] != nil
+			prompts = append(prompts, adkPrompts(rawjson.MustMarshal(data.Value), ofKagent)...)
 		case isData && purposeOf(p) == forCaller:
 			prompts = append(prompts, strandsPrompts(rawjson.MustMarshal(data.Value), text)...)
 		}
 	}
-	return prompts.usable()
+
+	usable := slices.Clone(prompts).usable()
+	if len(usable) < len(prompts) && prompts.ofKagent() { // its approval would cover calls that nobody has seen
+		return nil
+	}
+	return usable
 }
 
 // adkFunctionCall has what is read of the calls with which ADK asks a person.
@@ -130,8 +162,8 @@ type adkFunctionCall struct {
 
 		// Of adk_request_confirmation.
 		OriginalFunctionCall struct {
-			Name string
-			Args json.RawMessage
+			ID, Name string
+			Args     json.RawMessage
 		}
 		ToolConfirmation struct{ Hint string }
 	}
@@ -139,7 +171,7 @@ type adkFunctionCall struct {
 
 // adkPrompts returns the prompt of a call that asks a person. Any other open call waits for a tool of
 // the seller, such as a manager's approval, whose result a buyer must not be able to supply.
-func adkPrompts(data []byte) Prompts {
+func adkPrompts(data []byte, ofKagent bool) Prompts {
 	var call adkFunctionCall
 	_ = json.Unmarshal(data, &call) // a member of another type, such as a list as the payload, stays empty
 
@@ -148,6 +180,10 @@ func adkPrompts(data []byte) Prompts {
 	switch {
 	case call.Name == "adk_request_confirmation":
 		p.Text = adkConfirmationText(args.OriginalFunctionCall.Name, args.ToolConfirmation.Hint, args.OriginalFunctionCall.Args)
+		if ofKagent {
+			p.Kind = kagentConfirmation
+			p.CallID = args.OriginalFunctionCall.ID
+		}
 	case call.Name != "adk_request_input":
 		return nil
 	case args.ResponseSchema.Title == "ToolConfirmation":
@@ -209,6 +245,61 @@ func interruptText(data []json.RawMessage) string {
 		lines[i] = string(part)
 	}
 	return strings.Join(lines, "\n")
+}
+
+// kagentDecision is the reply to all open confirmations of kagent. Type is "approve" or "reject" for
+// all calls, or "batch" if Decisions has one of these for each call's id.
+type kagentDecision struct {
+	Type      string            `json:"decision_type"`
+	Decisions map[string]string `json:"decisions,omitempty"`
+}
+
+func (ps Prompts) ofKagent() bool {
+	return slices.ContainsFunc(ps, func(p Prompt) bool { return p.Kind == kagentConfirmation })
+}
+
+// IsOwnReply reports whether an answer already has the form that the agent expects for all prompts,
+// and is to be sent as it is.
+func (ps Prompts) IsOwnReply(answer json.RawMessage) bool {
+	var decision kagentDecision
+	return ps.ofKagent() && json.Unmarshal(answer, &decision) == nil && decision.Type != ""
+}
+
+// kagentReply returns the one part that answers all prompts. kagent approves a call that a batch
+// doesn't name, so all calls are rejected if they can't be told apart.
+func (ps Prompts) kagentReply() *sdk.Part {
+	decisions := map[string]string{}
+	approved := 0
+	for _, p := range ps {
+		decisions[p.CallID] = "reject"
+		if string(p.Answer) == "true" {
+			decisions[p.CallID] = "approve"
+			approved++
+		}
+	}
+
+	distinct := len(decisions) == len(ps) && decisions[""] == ""
+	switch {
+	case approved == len(ps):
+		return sdk.NewDataPart(kagentDecision{Type: "approve"})
+	case approved > 0 && distinct:
+		return sdk.NewDataPart(kagentDecision{Type: "batch", Decisions: decisions})
+	}
+	return sdk.NewDataPart(kagentDecision{Type: "reject"})
+}
+
+// replies returns the parts with the answers to prompts.
+func (ps Prompts) replies() (parts sdk.ContentParts) {
+	if ps.ofKagent() {
+		return sdk.ContentParts{ps.kagentReply()}
+	}
+
+	for _, p := range ps {
+		if p.Answer != nil {
+			parts = append(parts, p.reply())
+		}
+	}
+	return parts
 }
 
 // reply returns the part with the answer to a prompt.

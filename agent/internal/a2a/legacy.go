@@ -89,8 +89,11 @@ type legacyResult struct {
 		State   string
 		Message *legacyMessage
 	}
-	Artifacts []struct{ Parts []legacyPart }
-	History   []*legacyMessage
+	Artifacts []struct {
+		Parts    []legacyPart
+		Metadata json.RawMessage
+	}
+	History []*legacyMessage
 }
 
 // SendMessage implements transport.
@@ -176,7 +179,7 @@ func (r *legacyResult) task(err error) (*sdk.Task, error) {
 		Metadata: convertMetadata(r.Metadata),
 	}
 	for _, a := range r.Artifacts {
-		t.Artifacts = append(t.Artifacts, &sdk.Artifact{Parts: convertParts(a.Parts)})
+		t.Artifacts = append(t.Artifacts, &sdk.Artifact{Parts: convertParts(a.Parts), Metadata: convertMetadata(a.Metadata)})
 	}
 	for _, m := range r.History {
 		t.History = append(t.History, m.message())

@@ -24,6 +24,8 @@ type Prompt struct {
 	// ID and Name identify the question at the agent.
 	ID   string `json:"id"`
 	Name string `json:"name,omitempty"`
+	// CallID identifies the tool's call that is to be confirmed, if the reply has to name that.
+	CallID string `json:"call_id,omitempty"`
 	// Text is the question in words. It isn't stored, because each poll returns it again.
 	Text string `json:"-"`
 	// Answer is nil until there is one. That of a yes-or-no question is a boolean.
@@ -37,7 +39,7 @@ type Prompts []Prompt
 
 // usable returns the prompts that can be answered and stored.
 func (ps Prompts) usable() Prompts {
-	ps = slices.DeleteFunc(ps, func(p Prompt) bool { return p.ID == "" || len(p.ID) > maxID })
+	ps = slices.DeleteFunc(ps, func(p Prompt) bool { return p.ID == "" || len(p.ID) > maxID || len(p.CallID) > maxID })
 	return ps[:min(len(ps), maxPrompts)]
 }
 

@@ -30,7 +30,7 @@ func (o *Options) readQuestion(t *Task, from *sdk.Task) {
 
 	parts := last.Parts
 	if o.HideWork {
-		parts = withoutWork(parts)
+		parts = withoutWork(parts, false)
 	}
 	if t.ArtifactQuestion = interruptText(o.contentOf(parts).Data); t.ArtifactQuestion != "" {
 		t.StatusID = digest(t.StatusID, string(last.ID), t.ArtifactQuestion)

@@ -2,7 +2,6 @@ package a2a
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -155,17 +154,15 @@ func (o *Options) statusOf(state State, parts sdk.ContentParts) Content {
 	case state == InputRequired: // the words beside the open call may be the question
 		return o.contentOf(partsForCaller(parts))
 	}
-	return o.contentOf(withoutWork(parts))
+	return o.contentOf(withoutWork(parts, false))
 }
 
 // resultOf returns the content of artifacts, of which there must be at least one. closing is the
 // text of the message that came with the final state. withheld is for Task.Withheld.
 func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) (result Content, withheld bool) {
-	shown := slices.Clone(artifacts)
+	shown := artifacts
 	if o.HideWork {
-		for i := range shown {
-			shown[i] = withoutWork(shown[i])
-		}
+		shown = artifactsWithoutWork(artifacts)
 	}
 
 	result = o.contentOf(shown...)

@@ -22,8 +22,9 @@ type wireTask struct {
 }
 
 type wireArtifact struct {
-	ArtifactID string     `json:"artifactId"`
-	Parts      []wirePart `json:"parts"`
+	ArtifactID string          `json:"artifactId"`
+	Parts      []wirePart      `json:"parts"`
+	Metadata   json.RawMessage `json:"metadata,omitempty"`
 }
 
 type wireMessage struct {
@@ -61,7 +62,7 @@ func (t wireTask) in(version string) wireTask {
 
 	out.Artifacts = nil
 	for _, a := range t.Artifacts {
-		out.Artifacts = append(out.Artifacts, wireArtifact{a.ArtifactID, partsIn(version, a.Parts)})
+		out.Artifacts = append(out.Artifacts, wireArtifact{a.ArtifactID, partsIn(version, a.Parts), a.Metadata})
 	}
 
 	out.History = nil
