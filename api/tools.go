@@ -134,6 +134,15 @@ func (c *call) checkTool() error {
 		return err
 	}
 
+	var body struct {
+		Check struct {
+			Message string `json:"message"`
+		} `json:"check"`
+	}
+	if err := c.optionalBody(&body); err != nil {
+		return err
+	}
+
 	t, index, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, c.auth.TenantID, toolID)
 	if err != nil {
 		return err
@@ -144,7 +153,9 @@ func (c *call) checkTool() error {
 		return err
 	}
 
-	report, err := c.s.o.AgentChecker.Check(c.ctx(), agentcheck.Request{Auth: c.auth, Tenant: tenant, Tool: t, Traceparent: c.traceparent})
+	report, err := c.s.o.AgentChecker.Check(c.ctx(), agentcheck.Request{
+		Auth: c.auth, Tenant: tenant, Tool: t, Traceparent: c.traceparent, Message: body.Check.Message,
+	})
 	return c.result(index, err, http.StatusOK, member{"check", report})
 }
 

@@ -3,10 +3,13 @@ package agentcheck
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
@@ -33,7 +36,16 @@ type Request struct {
 	// Tool has its secrets in the clear.
 	Tool        *agent.Tool
 	Traceparent string
+	// Message, unless "", is the seller's own message, which is sent last.
+	Message string
 }
+
+const (
+	// maxMessage limits Request.Message, in bytes.
+	maxMessage = 16 << 10
+	// maxNames limits the names of metadata in a finding.
+	maxNames = 20
+)
 
 // check is one check in progress.
 type check struct {
@@ -43,9 +55,12 @@ type check struct {
 	report Report
 	// told are the code words that the agent has got.
 	told []string
+	// unknown is the metadata in which the parts of an answer have differed.
+	unknown a2a.UnknownMetadata
 }
 
-// Check sends up to five messages to the agent. What the agent does wrong is in the report, and not an error.
+// Check sends up to five messages to the agent, and the seller's own. What the agent does wrong is in
+// the report, and not an error.
 func (k Checker) Check(ctx context.Context, r Request) (*Report, error) {
 	if err := r.admit(); err != nil {
 		return nil, err
@@ -55,7 +70,10 @@ func (k Checker) Check(ctx context.Context, r Request) (*Report, error) {
 	c.report.Recommended = []string{}
 	c.report.Description = cardtext.ForAgent(r.Tool.Description, r.Tool.Card.Description, r.Tool.Card.Skills)
 
+	ctx = a2a.WithUnknownMetadata(ctx, &c.unknown)
 	c.converse(ctx)
+	c.tryOwnMessage(ctx)
+	c.reviewMetadata()
 	c.reviewSettings()
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -66,6 +84,8 @@ func (k Checker) Check(ctx context.Context, r Request) (*Report, error) {
 // admit returns an error unless the tool is an outside agent that the caller's runs could call.
 func (r *Request) admit() error {
 	switch t := r.Tool; {
+	case len(r.Message) > maxMessage:
+		return fault.Invalid("check.message", "check.message must be at most %d bytes.", maxMessage)
 	case t.Card == nil:
 		return fault.New(fault.Conflict, "%s can't be checked: the tool must be an A2A agent.", t.ID).With("field", "tool_id")
 	case !r.Auth.Has(tenancy.ToolsInvoke):
@@ -81,7 +101,11 @@ func (c *check) converse(ctx context.Context) {
 	word := c.newCodeWord()
 	first := newConversation(c.Tool)
 	if step := c.send(ctx, first, "a buyer's first message", remember(word)); step.Error != nil {
-		c.report.warn("The first message failed, so a buyer's run would probably fail too. Nothing else was tried.")
+		untried := "Nothing else was tried."
+		if c.Message != "" {
+			untried = "Only your own message was tried after it."
+		}
+		c.report.warn("The first message failed, so a buyer's run would probably fail too. " + untried)
 		return
 	}
 	c.report.note("The agent responds.")
@@ -160,6 +184,38 @@ func (c *check) tryOtherBuyer(ctx context.Context) {
 	default:
 		c.report.note("Another buyer was not told a code word. That doesn't prove that the agent keeps buyers apart.")
 	}
+}
+
+// tryOwnMessage sends the seller's message, if there is one, as a new buyer.
+func (c *check) tryOwnMessage(ctx context.Context) {
+	if c.Message == "" {
+		return
+	}
+
+	if step := c.send(ctx, newConversation(c.Tool), "your own message", c.Message); step.Error != nil {
+		c.report.warn("Your own message failed.")
+		return
+	}
+	c.report.note("The agent responded to your own message. Read the response for anything that a buyer must not see.")
+}
+
+// reviewMetadata warns of metadata that may mark the agent's work in a way that the node doesn't know.
+func (c *check) reviewMetadata() {
+	names := c.unknown.Names()
+	if len(names) == 0 {
+		return
+	}
+
+	var listed []string
+	for _, name := range names[:min(len(names), maxNames)] {
+		listed = append(listed, strconv.Quote(name))
+	}
+	if more := len(names) - len(listed); more > 0 {
+		listed = append(listed, fmt.Sprintf("and %d more", more))
+	}
+
+	c.report.warn("The parts of an answer differ in metadata that the node doesn't know: " + strings.Join(listed, ", ") + ". " +
+		"A buyer reads all of these parts. If some are reasoning or a tool's call or result, stop the agent from sending them.")
 }
 
 // reviewSettings adds the findings that need no message.

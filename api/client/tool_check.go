@@ -40,14 +40,33 @@ type ToolCheckFinding struct {
 
 // CheckTool sends up to five messages to an outside agent as buyers would, which may take minutes.
 func (c *Client) CheckTool(ctx context.Context, toolID string) (*ToolCheck, error) {
+	return c.CheckToolWith(ctx, toolID, ToolCheckOptions{})
+}
+
+// ToolCheckOptions are the options of a check.
+type ToolCheckOptions struct {
+	// Message is sent after the check's own messages, for example to cause a tool call. A node of an
+	// earlier release ignores it, so that no step has it.
+	Message string `json:"message,omitempty"`
+}
+
+// CheckToolWith is CheckTool with options.
+func (c *Client) CheckToolWith(ctx context.Context, toolID string, o ToolCheckOptions) (*ToolCheck, error) {
 	path, err := route("/v1/tools/{tool_id}:check", toolID)
 	if err != nil {
 		return nil, err
 	}
 
+	request := Request{Method: http.MethodPost, Path: path, Slow: true}
+	if o != (ToolCheckOptions{}) {
+		request.Body = struct {
+			Check ToolCheckOptions `json:"check"`
+		}{o}
+	}
+
 	body, err := whole[struct {
 		Check ToolCheck `json:"check"`
-	}](ctx, c, Request{Method: http.MethodPost, Path: path, Slow: true})
+	}](ctx, c, request)
 	if err != nil {
 		return nil, err
 	}

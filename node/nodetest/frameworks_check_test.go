@@ -87,3 +87,63 @@ func TestFrameworks_CheckSteps(t *testing.T) {
 		}
 	}
 }
+
+// The check names the unknown metadata in which the parts of an answer differ, and no other.
+//
+// Requirements: P10.
+func TestFrameworks_CheckMetadata(t *testing.T) {
+	t.Parallel()
+	s := newEchoSale(t, new(a2aserver.Echo))
+
+	for _, version := range []string{"1.0", "0.3"} {
+		remote := a2aserver.StartReplay(t, version)
+		s.url = remote.URL
+		s.connect(t, client.Tool{}, "")
+
+		for tasks, want := range map[string]string{
+			"unknown-marks":         `"block_type", "channel"`,
+			"working unknown-marks": `"block_type", "channel"`,
+			"unknown-artifacts":     `"draft"`,
+			"agentscope-thinking":   "",
+			"agentscope-call":       "",
+			"java-thought":          "",
+			"adk-new-tools":         "",
+		} {
+			remote.Always(tasks)
+			report := result(s.seller.seller.CheckTool(t.Context(), "tool.shop"))(t)
+
+			got := ""
+			for _, f := range report.Findings {
+				if _, names, found := strings.Cut(f.Message, "the node doesn't know: "); found && f.Warning {
+					got, _, _ = strings.Cut(names, ". A buyer reads all of these parts.")
+				}
+			}
+			if got != want {
+				t.Errorf("%s in version %s: got the names %s, want %s", tasks, version, got, want)
+			}
+			if answer := report.Steps[0].Answer; want == "" && answer != lampPrice {
+				t.Errorf("%s in version %s: got the answer %q, want %q", tasks, version, answer, lampPrice)
+			}
+		}
+	}
+}
+
+// The seller's own message is sent even if the agent refuses the check's, and its answer is judged too.
+//
+// Requirements: P10.
+func TestFrameworks_CheckOwnMessage(t *testing.T) {
+	t.Parallel()
+	s := newEchoSale(t, new(a2aserver.Echo))
+	s.url = a2aserver.StartReplay(t, "0.3").URL
+	s.connect(t, client.Tool{}, "")
+
+	for message, want := range map[string]string{"agentscope-call": lampPrice, "unknown-marks": "Let me see. " + lampPrice} {
+		report := result(s.seller.seller.CheckToolWith(t.Context(), "tool.shop", client.ToolCheckOptions{Message: message}))(t)
+
+		last := report.Steps[len(report.Steps)-1]
+		warns := strings.Contains(jsonOf(t, report.Findings), "channel")
+		if last.Message != message || last.Answer != want || warns != (want != lampPrice) {
+			t.Errorf("%s: got %s, want the answer %q, and a warning only of unknown marks", message, jsonOf(t, report), want)
+		}
+	}
+}

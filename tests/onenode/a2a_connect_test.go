@@ -32,4 +32,9 @@ func TestA2A_Check(t *testing.T) {
 
 	out = v.connect(0, "--a2a", url, "--check", "--stateless", "--failed-is-crash", "--output", "json")
 	v.contains(out, `"agent_id": "agt_travel"`, `"recommended": []`, `"recommended_command": "agentos agents connect`)
+
+	out = v.connect(0, "--a2a", url, "--check-message", "Book Rome.", "--stateless", "--failed-is-crash")
+	v.contains(out, "Message 5: your own message", "Book Rome.",
+		"\nagentos agents connect agt_travel --a2a "+url+" --failed-is-crash --header-file auth --max-class internal --stateless\n")
+	v.connect(2, "--a2a", url, "--check-message", " ")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -32,6 +33,7 @@ type connectFlags struct {
 	headerFile, keyFile string
 	maxWait, timeout    time.Duration
 	check               bool
+	checkMessage        string
 }
 
 func agentsConnectCommand(a *cli.App) *cobra.Command {
@@ -48,6 +50,7 @@ If you sell the agent, pass --failed-is-crash. Otherwise a buyer reads the text 
 
 With --check, the node then tries the agent, prints what buyers would see, and recommends a command. Nobody is billed, but
 the messages may have effects at the agent. The check only advises: what it finds doesn't change the exit code.
+Its messages cause no tool call, so add a request that does with --check-message, and read what a buyer would get.
 
 Repeating the command replaces the tool's settings except for its approval and --send-caller, so give the headers
 and the other flags again. The agent keeps what "agentos agents put" has set.`,
@@ -55,6 +58,9 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
   agentos agents connect agt_travel --a2a https://travel.example --max-class public --per-call 0.02 --card-key travel.pem`,
 		Args: cli.ExactArgs(1, "one agent id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("check-message") && strings.TrimSpace(o.checkMessage) == "" {
+				return cli.UsageError("--check-message must not be empty")
+			}
 			if err := o.read(args[0]); err != nil {
 				return err
 			}
@@ -86,6 +92,7 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
 	f.BoolVar(&o.check, "check", false, "then send the agent up to five messages as buyers would, and recommend options")
+	f.StringVar(&o.checkMessage, "check-message", "", "also send this `TEXT`, such as a request that uses a tool; implies --check")
 	o.oauth.registerClientCredentials(cmd)
 	return cmd
 }
@@ -106,6 +113,8 @@ func (o *connectFlags) read(agentID string) (err error) {
 		return cli.UsageError("--max-wait must be at most 720h")
 	case o.timeout < 0 || o.timeout > tool.MaxTimeout:
 		return cli.UsageError("--timeout must be at most %v", tool.MaxTimeout)
+	case !utf8.ValidString(o.checkMessage):
+		return cli.UsageError("--check-message must be valid UTF-8")
 	case o.oauth.given() && o.oauth.config.Grant != "client-credentials":
 		return cli.UsageError("specify --oauth client-credentials, which is the only OAuth grant for A2A agents")
 	}
@@ -177,8 +186,8 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 	}
 
 	connected := connection{agentID: agentID, description: v.Description, tool: stored}
-	if o.check {
-		return connected.check(a, cmd, c)
+	if o.check || o.checkMessage != "" {
+		return connected.check(a, cmd, c, o.checkMessage)
 	}
 	return connected.print(a, cmd, c)
 }

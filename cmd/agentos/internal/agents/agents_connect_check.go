@@ -24,8 +24,8 @@ type checkedConnection struct {
 }
 
 // check prints the connection, has the node try the agent, and prints the report. c's last response
-// must have the agent.
-func (n connection) check(a *cli.App, cmd *cobra.Command, c *cli.Conn) (err error) {
+// must have the agent. message is the user's own, or "".
+func (n connection) check(a *cli.App, cmd *cobra.Command, c *cli.Conn, message string) (err error) {
 	var result checkedConnection
 	if a.Output == "json" {
 		err = json.Unmarshal(c.Body(), &result)
@@ -36,14 +36,27 @@ func (n connection) check(a *cli.App, cmd *cobra.Command, c *cli.Conn) (err erro
 		return err
 	}
 
-	a.Say("checking %s with up to five messages", n.agentID)
-	result.Check, err = c.CheckTool(cmd.Context(), n.tool.ID)
+	messages := "up to five messages"
+	if message != "" {
+		messages += " and your own"
+	}
+	a.Say("checking %s with %s", n.agentID, messages)
+
+	result.Check, err = c.CheckToolWith(cmd.Context(), n.tool.ID, client.ToolCheckOptions{Message: message})
 	if fault.Is(err, fault.NotFound) { // the tool has just been stored
 		return fault.New(fault.UnsupportedCapability,
 			"The agent was connected, but --check was ignored because the node's AgentOS version doesn't support it; upgrade the node.")
 	} else if err != nil {
 		a.Say("%s is connected, but was not checked", n.agentID)
 		return err
+	}
+
+	sent := slices.ContainsFunc(result.Check.Steps, func(s client.ToolCheckStep) bool { return s.Message == message })
+	if message != "" && !sent {
+		result.Check.Findings = append(result.Check.Findings, client.ToolCheckFinding{
+			Message: "Your own message was not sent, because the node's AgentOS version doesn't support that; upgrade the node.",
+			Warning: true,
+		})
 	}
 
 	result.Check.Description = n.description // the agent may have its own
@@ -114,9 +127,10 @@ func recommendedCommand(cmd *cobra.Command, agentID string, settings []string) s
 		added = append(added, strings.ReplaceAll(setting, "_", "-"))
 	}
 
+	omitted := append([]string{"check", "check-message", "output"}, added...)
 	words := []string{"agentos", "agents", "connect", agentID}
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Name != "check" && f.Name != "output" && !slices.Contains(added, f.Name) {
+		if !slices.Contains(omitted, f.Name) {
 			words = append(words, flagWords(f)...)
 		}
 	})
