@@ -41,6 +41,7 @@ type AnswerInfo struct {
 	Created       time.Time
 	CorrelationID string
 	TenantID      string
+	UserAgent     string
 	// Input has the counts of a stream's input, if they are known when it begins.
 	Input *model.Usage
 }
@@ -66,6 +67,7 @@ func failureOf(err error) Failure {
 func (c *call) answerInfo(prefix string) AnswerInfo {
 	return AnswerInfo{
 		ID: prefix + id.New(""), Created: time.Now(), CorrelationID: c.correlationID, TenantID: c.auth.TenantID,
+		UserAgent: c.r.UserAgent(),
 	}
 }
 

@@ -2,6 +2,7 @@ package openai
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -294,10 +295,23 @@ func event(data []byte) []byte {
 // KeepAlive implements api.Exchange with a comment, which every reader of server-sent events skips.
 func (*Chat) KeepAlive() []byte { return []byte(": keep-alive\n\n") }
 
-// Failed implements api.Exchange. The error is the last event: "[DONE]" doesn't follow.
+// Failed implements api.Exchange. The error ends the stream: "[DONE]" doesn't follow.
+//
+// It is sent twice, because some clients see an error only in a frame without choices, and others skip
+// such frames. The AI SDK gets only the first: it reads on after an error, and would report the error
+// twice, or forget it in its finish reason.
 func (*Chat) Failed(f api.Failure, a api.AnswerInfo) []byte {
-	return event(rawjson.MustMarshal(struct {
-		CorrelationID string      `json:"correlation_id"`
-		Error         api.Failure `json:"error"`
-	}{a.CorrelationID, f}))
+	frame := struct {
+		CorrelationID string        `json:"correlation_id"`
+		Error         api.Failure   `json:"error"`
+		Choices       []pieceChoice `json:"choices,omitempty"`
+	}{CorrelationID: a.CorrelationID, Error: f}
+
+	first := event(rawjson.MustMarshal(frame))
+	if strings.Contains(a.UserAgent, "ai-sdk") {
+		return first
+	}
+
+	frame.Choices = []pieceChoice{{FinishReason: new("error")}}
+	return append(first, event(rawjson.MustMarshal(frame))...)
 }

@@ -39,6 +39,7 @@ func TestPython(t *testing.T) {
 	tn.Want(t, 201, "PUT", "/v1/agents/agt_slow", `{"agent":{"model_ref":"`+echo+`","a2a":"tenant","tool_ids":["tool.echo"]}}`)
 	for _, c := range []struct{ file, class string }{
 		{"sdks.py", "ToolLoops"},
+		{"sdks.py", "FailedStream"},
 		{"waits.py", "MCP"},
 		{"waits.py", "QuietStreams"},
 		{"graph.py", "LangGraph"},

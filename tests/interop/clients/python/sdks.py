@@ -18,6 +18,20 @@ NAMES = ["weather", "clock"]
 DONE = r"done: .*weather of city.*clock of city"
 
 
+class FailedStream(unittest.TestCase):
+    def test_openai_chat(self):
+        client = openai.OpenAI(base_url=URL + "/v1", api_key=KEY, max_retries=0)
+        messages = [{"role": "user", "content": "/cut 2"}]
+        choices = []
+        with self.assertRaises(openai.APIError) as raised:
+            for chunk in client.chat.completions.create(model="builtin/echo-1", messages=messages, stream=True):
+                choices += chunk.choices
+
+        self.assertEqual(raised.exception.code, "dependency_unavailable")
+        self.assertEqual("".join(choice.delta.content for choice in choices), "w1 w2")
+        self.assertEqual({choice.finish_reason for choice in choices}, {None})
+
+
 class ToolLoops(unittest.TestCase):
     def each_model(self, loop):
         for model in MODELS:
