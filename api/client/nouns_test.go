@@ -75,6 +75,7 @@ func schemaNames() map[string]string {
 		"TenantCreate":       "TenantCreate.tenant_create",
 		"TenantUpdate":       "TenantUpdate.tenant_update",
 		"TokenExplanation":   "TokenExplanationAnswer.explanation",
+		"ToolCheckOptions":   "ToolCheckRequest.check",
 		"ToolLogin":          "ToolLoginAnswer.login",
 		"ToolLoginCallback":  "ToolLoginComplete.login",
 		"Usage":              "UsageResponse.usage",

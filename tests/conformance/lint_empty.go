@@ -9,7 +9,8 @@ import (
 // IsContainer reports whether a schema is a list or a map. A generated Java client sends those empty
 // if its program hasn't set them, unless they are nullable.
 func IsContainer(s *openapi3.Schema) bool {
-	return s.Type.Is("array") || s.Type.Is("object") && len(s.Properties) == 0
+	isMap := s.Type.Is("object") && len(s.Properties) == 0
+	return isMap || s.Type.Is("array")
 }
 
 // EmptyIsOmitted reports whether a list or a map is declared to mean the same empty and omitted.
