@@ -27,6 +27,10 @@
 // the work has to check the record behind it. To limit how many items of a tenant run at once,
 // count them in Due's admit; Options.Lane makes smaller groups than tenants take turns.
 //
+// A task's reads must follow what is due, not what is stored. One that has a record for each tenant
+// names their prefix as Options.Track, and reads only those that Task.Changed reports. TestAgeing in
+// the lifecycle test counts the reads of all tasks.
+//
 // Backoff is kept in the leader's memory, so a failing item stays where it is in its index, and a
 // new leader tries everything at once.
 package leader

@@ -31,6 +31,8 @@ type Options struct {
 	Begin, End func()
 	// Watch lists prefixes under which any change wakes the task.
 	Watch []string
+	// Track is a prefix like those in Watch, whose changes Task.Changed returns.
+	Track string
 	// Indexes lists indexes whose new entries wake the task when they are due. The pass itself has
 	// to find out when older ones are.
 	Indexes []Index
@@ -53,6 +55,7 @@ type Task struct {
 	sooner  chan struct{} // capacity 1: next has moved
 	workers sync.WaitGroup
 	queue   queue
+	changed changedKeys
 	admit   func(context.Context, string) bool // the Monitor's, or nil
 
 	mu        sync.Mutex
@@ -73,6 +76,12 @@ func Start(o Options) *Task {
 	t := &Task{o: o, sooner: make(chan struct{}, 1), items: map[string]*failure{}, running: map[string]bool{}}
 	for _, prefix := range o.Watch {
 		t.watch(prefix, func([]storage.Change) { t.Wake() })
+	}
+	if o.Track != "" {
+		t.watch(o.Track, func(changes []storage.Change) {
+			t.changed.observe(changes)
+			t.Wake()
+		})
 	}
 	for _, x := range o.Indexes {
 		t.watch(x.Prefix, func(changes []storage.Change) { t.wakeFor(x, changes) })
@@ -139,10 +148,19 @@ func (t *Task) Began() time.Time {
 	return t.began
 }
 
+type nameKey struct{}
+
+// NameOf returns the name of the task whose pass has got ctx, or "". Tests count each task's reads by it.
+func NameOf(ctx context.Context) string {
+	name, _ := ctx.Value(nameKey{}).(string)
+	return name
+}
+
 func (t *Task) run(ctx context.Context) {
 	if t.admit != nil && !t.admit(ctx, t.o.Name) {
 		return
 	}
+	ctx = context.WithValue(ctx, nameKey{}, t.o.Name)
 	t.reset(ctx.Done())
 	if t.o.Begin != nil {
 		t.o.Begin()
@@ -168,6 +186,7 @@ func (t *Task) run(ctx context.Context) {
 // reset forgets what belonged to the former leadership.
 func (t *Task) reset(leading <-chan struct{}) {
 	t.queue.reset()
+	t.changed.observe(nil)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.leading, t.began, t.next = leading, time.Now(), time.Time{}

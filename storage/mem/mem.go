@@ -20,6 +20,8 @@ type Store struct {
 	reg *storage.Registry
 	now func() time.Time
 
+	observe func(context.Context, int) // may be nil
+
 	write sync.Mutex // serializes commands; acquired before mu
 
 	mu       sync.Mutex
@@ -54,6 +56,9 @@ type Options struct {
 	Registry *storage.Registry
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
+	// Observe, if set, is called for each key that a view or a command looks up or scans, with the
+	// caller's ctx and the size of the key and its value.
+	Observe func(ctx context.Context, bytes int)
 }
 
 // New returns an empty store, which is its own leader. Start starts its duties.
@@ -63,7 +68,7 @@ func New(o Options) *Store {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Store{
-		reg: o.Registry, now: o.Now, ctx: ctx, cancel: cancel, moved: make(chan struct{}),
+		reg: o.Registry, now: o.Now, observe: o.Observe, ctx: ctx, cancel: cancel, moved: make(chan struct{}),
 		tree: btree.NewG(32, func(a, b item) bool { return a.key < b.key }),
 	}
 }
@@ -104,7 +109,7 @@ func (s *Store) Do(ctx context.Context, cmd storage.Command) (any, uint64, error
 	if err != nil {
 		return nil, 0, err
 	}
-	g := storage.NewGroup(snap, s.now())
+	g := storage.NewGroup(s.observed(ctx, snap), s.now())
 	result, err := s.reg.Evaluate(g, cmd)
 	if err != nil {
 		return nil, snap.index, err
@@ -170,7 +175,7 @@ func (s *Store) View(ctx context.Context, r storage.Read, read func(storage.Snap
 			return err
 		}
 		if notified >= r.MinIndex {
-			return read(snap)
+			return read(s.observed(ctx, snap))
 		}
 		select {
 		case <-moved:
