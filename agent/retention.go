@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -90,4 +91,33 @@ func (c *Commands) followedPeriods(r storage.Reader, customerID string) (map[str
 		}
 	}
 	return periods, nil
+}
+
+// FollowedSellers returns the sellers whose periods apply to some runs of a customer, sorted.
+func FollowedSellers(r storage.Reader, customerID string) (sellerIDs []string, err error) {
+	err = r.Scan(storage.Prefix(followedKey(customerID, "")), func(_ string, sellerID []byte) bool {
+		sellerIDs = append(sellerIDs, string(sellerID))
+		return true
+	})
+
+	slices.Sort(sellerIDs)
+	return slices.Compact(sellerIDs), err
+}
+
+// RunRetentionOf returns how long a tenant's ended runs of an agent are kept, in milliseconds; 0 means
+// for ever. It agrees with RunRetention, but reads no other agent.
+func (c *Commands) RunRetentionOf(r storage.Reader, t *tenancy.Tenant, agentID string) (int64, error) {
+	followed, err := c.followedRetention(r, t.ID, agentID)
+	if err != nil {
+		return 0, err
+	}
+
+	var own *int64
+	a, err := c.agents.Get(r, t.ID, agentID)
+	if err == nil {
+		own = a.RunRetentionMS
+	} else if !fault.Is(err, fault.NotFound) {
+		return 0, err
+	}
+	return *cmp.Or(own, followed, t.RunRetentionMS, new(int64)), nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -87,6 +86,14 @@ const maxHeld = 7 * 24 * time.Hour
 type Retention struct {
 	o    RetentionOptions
 	task *leader.Task
+	// chains has those with a period, by name. Only passes use it.
+	chains map[string]*keptChain
+}
+
+// keptChain is a chain that has a period, and when it is shortened next.
+type keptChain struct {
+	kept  time.Duration
+	again time.Time
 }
 
 // NewRetention returns a Retention, and registers it to run while this node leads. The store must not have been started.
@@ -94,7 +101,7 @@ func NewRetention(o RetentionOptions) *Retention {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Retention{o: o}
 	r.task = leader.Start(leader.Options{
-		Store: o.Store, Name: "audit_retention", Pass: r.pass, Watch: []string{PeriodKeys}, MaxBackoff: time.Hour, Logger: o.Logger,
+		Store: o.Store, Name: "audit_retention", Pass: r.pass, Track: PeriodKeys, MaxBackoff: time.Hour, Logger: o.Logger,
 	})
 	return r
 }
@@ -153,37 +160,54 @@ func (r *Retention) unambiguous(ctx context.Context) error {
 // mostlyEvery is the longest time between two cuts of a chain. Each leaves a record, so there are few of them.
 const mostlyEvery = 24 * time.Hour
 
-// pass shortens all chains that are too long, and returns when to look again. A chain that is damaged doesn't hold up others.
-func (r *Retention) pass(ctx context.Context) (again time.Duration, err error) {
-	periods := map[string]int64{}
-	err = r.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) error {
-		return s.Scan(storage.Prefix(PeriodKeys), func(key string, value []byte) bool {
-			var ms int64
-			if json.Unmarshal(value, &ms) == nil {
-				periods[strings.Clone(strings.TrimPrefix(key, PeriodKeys))] = ms
-			}
-			return true
-		})
+// pass shortens the chains that are due, and returns when to look again. A chain that is damaged doesn't hold up others.
+func (r *Retention) pass(ctx context.Context) (wait time.Duration, err error) {
+	reset := func() { r.chains = map[string]*keptChain{} }
+	err = r.task.Changed(ctx, reset, func(name string, value []byte) {
+		var ms int64
+		delete(r.chains, name)
+		if json.Unmarshal(value, &ms) == nil {
+			r.chains[name] = &keptChain{kept: time.Duration(ms) * time.Millisecond}
+		}
 	})
-	again = mostlyEvery
-	for name, ms := range periods {
-		kept := time.Duration(ms) * time.Millisecond
-		r.task.Try(name, func() error {
-			tenantID := name
-			if name == tenancy.PlatformName {
-				if err := r.unambiguous(ctx); err != nil {
-					return err
-				}
-				tenantID = ""
+	if err != nil {
+		return 0, err
+	}
+
+	now := time.Now()
+	next := now.Add(mostlyEvery)
+	for name, c := range r.chains {
+		if !c.again.After(now) {
+			if !r.task.Try(name, func() error { return r.shortenNamed(ctx, name, c.kept) }) {
+				continue // the task is woken for it
 			}
-			return r.shorten(ctx, tenantID, time.Now().Add(-kept))
-		})
-		again = min(again, max(kept/10, time.Second))
-		if r.o.Copied != nil { // a new leader doesn't know at first how far the copy is
-			again = min(again, time.Hour)
+			c.again = now.Add(r.interval(c.kept))
+		}
+		if c.again.Before(next) {
+			next = c.again
 		}
 	}
-	return again, err
+	return max(time.Until(next), 0), nil
+}
+
+// interval returns the time between two cuts of a chain.
+func (r *Retention) interval(kept time.Duration) time.Duration {
+	longest := mostlyEvery
+	if r.o.Copied != nil { // a new leader doesn't know at first how far the copy is
+		longest = time.Hour
+	}
+	return min(max(kept/10, time.Second), longest)
+}
+
+func (r *Retention) shortenNamed(ctx context.Context, name string, kept time.Duration) error {
+	tenantID := name
+	if name == tenancy.PlatformName {
+		if err := r.unambiguous(ctx); err != nil {
+			return err
+		}
+		tenantID = ""
+	}
+	return r.shorten(ctx, tenantID, time.Now().Add(-kept))
 }
 
 // shorten deletes the records of a chain that were written before a time.

@@ -91,16 +91,16 @@ func archiveStateOf(b *feed.Backfill, unverified bool) archiveState {
 
 // hold counts an expired run that stays for the archive.
 func (s *expirySearch) hold() {
-	if s.held == 0 || !s.heldFor.behind {
-		s.heldFor = archiveStateOf(s.backfill, s.unverified)
+	if s.kept.held == 0 || !s.kept.heldFor.behind {
+		s.kept.heldFor = archiveStateOf(s.backfill, s.unverified)
 	}
-	s.held++
+	s.kept.held++
 }
 
 // archiveFreed reports whether the archive has caught up since a search kept runs for it, or whether
-// an operator has released those runs. The next search then begins without the rest of its pause.
+// an operator has released those runs. They are then examined again without the rest of their pause.
 func (s *expirySearch) archiveFreed(r storage.Reader, unverified bool) (bool, error) {
-	if s.held == 0 {
+	if s.kept.held == 0 {
 		return false, nil
 	}
 	b, err := feed.ReadBackfill(r)
@@ -109,15 +109,6 @@ func (s *expirySearch) archiveFreed(r storage.Reader, unverified bool) (bool, er
 	}
 
 	now := archiveStateOf(b, unverified)
-	caughtUp := s.heldFor.behind && !now.behind
-	return caughtUp || now.releasedMS > s.heldFor.releasedMS, nil
-}
-
-// pause returns how long to wait after a search. Runs that were kept for the archive may become free
-// at any moment, so the next search comes early, but such searches take at most a twentieth of the time.
-func (s *expirySearch) pause() time.Duration {
-	if s.held == 0 {
-		return s.periods.interval()
-	}
-	return max(min(s.periods.interval(), archiveRecheck), min(20*s.looked, time.Hour))
+	caughtUp := s.kept.heldFor.behind && !now.behind
+	return caughtUp || now.releasedMS > s.kept.heldFor.releasedMS, nil
 }

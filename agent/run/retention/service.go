@@ -29,7 +29,7 @@ type Commands struct {
 // Define adds the commands to reg. tenants and agents must belong to the same registry.
 func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Commands) *Commands {
 	c := &Commands{tenants: tenants, agents: agents}
-	c.expire = storage.Define(reg, "run.expire", evalExpire)
+	c.expire = storage.Define(reg, "run.expire", c.evalExpire)
 	c.clear = storage.Define(reg, "run.clear", evalClear)
 	return c
 }
@@ -44,6 +44,10 @@ type Service struct {
 
 	task     *leader.Task
 	searches map[string]*expirySearch // by tenant
+	// followers has, by seller, the customers that follow its periods or have done so.
+	followers map[string]map[string]bool
+	ends      lateEnds
+	unwatch   func()
 
 	unverified func() bool // see AwaitArchive; may be nil
 	held       atomic.Int64
@@ -52,11 +56,13 @@ type Service struct {
 // New registers the leader's task with store, which must not have been started.
 func New(store storage.Store, c *Commands, runs *service.Service, relays *outbound.Service, log *zap.Logger) *Service {
 	r := &Service{store: store, commands: c, runs: runs, outbound: relays, log: log}
+	r.forgetSearches()
+	r.unwatch = store.Watch("tenant/", &r.ends)
 	r.task = leader.Start(leader.Options{
-		Store: store, Name: "run_retention", Pass: r.deleteExpiredRuns, Watch: []string{tenancy.RetentionKeys},
+		Store: store, Name: "run_retention", Pass: r.deleteExpiredRuns, Track: tenancy.RetentionKeys,
 		MaxBackoff: time.Hour, Logger: log,
 		End: func() {
-			r.searches = nil
+			r.forgetSearches()
 			r.held.Store(0)
 		},
 	})
@@ -64,7 +70,10 @@ func New(store storage.Store, c *Commands, runs *service.Service, relays *outbou
 }
 
 // Close stops watching the store.
-func (r *Service) Close() { r.task.Close() }
+func (r *Service) Close() {
+	r.unwatch()
+	r.task.Close()
+}
 
 type expireArgs struct {
 	TenantID string `json:"tenant_id"`
@@ -84,9 +93,14 @@ func encodedSize(e *service.ExpiredRun) int {
 }
 
 // evalExpire deletes ended runs, and returns how many there still were.
-func evalExpire(tx storage.Tx, a expireArgs) (int, error) {
-	expired, err := leaveToArchive(tx, a.TenantID, a.Runs)
-	if err != nil {
+func (c *Commands) evalExpire(tx storage.Tx, a expireArgs) (n int, err error) {
+	expired := a.Runs
+	if !a.Scattered { // those are replays, which go with their sources
+		if expired, err = c.stillExpired(tx, a.TenantID, expired); err != nil {
+			return 0, err
+		}
+	}
+	if expired, err = leaveToArchive(tx, a.TenantID, expired); err != nil {
 		return 0, err
 	}
 

@@ -124,19 +124,7 @@ const fewEntries = 8
 // lies between them in any index.
 func unlist(tx storage.Tx, tenantID string, gone []ExpiredRun) error {
 	all := state.ListPrefix(tenantID)
-	at, neighbours := 0, [][]ExpiredRun{nil}
-	span := storage.Range{From: all + gone[0].Entry, To: all + gone[len(gone)-1].Entry + "\x00"}
-	err := tx.Scan(span, func(key string, _ []byte) bool {
-		last := &neighbours[len(neighbours)-1]
-		switch {
-		case at < len(gone) && key[len(all):] == gone[at].Entry:
-			*last = append(*last, gone[at])
-			at++
-		case len(*last) > 0:
-			neighbours = append(neighbours, nil)
-		}
-		return true
-	})
+	neighbours, err := neighboursIn(tx, all, gone)
 	if err != nil {
 		return err
 	}
@@ -160,6 +148,30 @@ func unlist(tx storage.Tx, tenantID string, gone []ExpiredRun) error {
 		}
 	}
 	return nil
+}
+
+// neighboursIn divides runs into those that follow each other in an index. It doesn't read the entries
+// between them, of which there may be millions.
+func neighboursIn(r storage.Reader, prefix string, runs []ExpiredRun) (groups [][]ExpiredRun, err error) {
+	for len(runs) > 0 {
+		n := 0
+		span := storage.Range{From: prefix + runs[0].Entry, To: prefix + runs[len(runs)-1].Entry + "\x00"}
+		err := r.Scan(span, func(key string, _ []byte) bool {
+			if key[len(prefix):] != runs[n].Entry {
+				return false
+			}
+			n++
+			return n < len(runs)
+		})
+		if err != nil {
+			return nil, err
+		}
+
+		n = max(n, 1) // the run may be missing from the index
+		groups = append(groups, runs[:n])
+		runs = runs[n:]
+	}
+	return groups, nil
 }
 
 // deleteRecords deletes everything under the runs' own keys. Their order is that of the ids, which is nearly that of creation, but other
