@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -39,13 +39,24 @@ const MaxAuditWait = 7 * 24 * time.Hour
 type Deleter struct {
 	o    DeleterOptions
 	task *leader.Task
+
+	// Only passes use these.
+	pending   map[string]*pendingDeletion // by tenant
+	scanAgain time.Time                   // when the indexes may be searched again
+}
+
+// pendingDeletion is a deletion that is not complete.
+type pendingDeletion struct {
+	Deletion
+	// scanned is when the indexes were last searched for its entries; zero if they have to be searched.
+	scanned time.Time
 }
 
 // NewDeleter returns a Deleter, and registers it to run while this node leads. The store must not have been started.
 func NewDeleter(o DeleterOptions) *Deleter {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	d := &Deleter{o: o}
-	d.task = leader.Start(leader.Options{Store: o.Store, Name: "tenant_deletion", Pass: d.pass, Watch: []string{DeletionKeys}, Logger: o.Logger})
+	d.task = leader.Start(leader.Options{Store: o.Store, Name: "tenant_deletion", Pass: d.pass, Track: DeletionKeys, Logger: o.Logger})
 	return d
 }
 
@@ -59,60 +70,139 @@ const (
 	onePiece = 500
 	// onePass is how many entries are held in memory.
 	onePass = 100_000
+	// scanRestFactor is the ratio of the pause after a search of the indexes to its duration.
+	scanRestFactor = 4
 )
 
-// pass takes each deletion one step further.
+// pass takes each deletion one step further. One search of the cluster's indexes serves them all.
 func (d *Deleter) pass(ctx context.Context) (wait time.Duration, err error) {
-	var all []Deletion
-	err = d.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) error {
-		return s.Scan(storage.Prefix(DeletionKeys), func(_ string, value []byte) bool {
-			var one Deletion
-			if json.Unmarshal(value, &one) == nil && one.Status != DeletionDone {
-				all = append(all, one)
-			}
-			return true
-		})
-	})
+	reset := func() { d.pending = map[string]*pendingDeletion{} }
+	if err := d.task.Changed(ctx, reset, d.noteChange); err != nil {
+		return 0, err
+	}
+
+	var searched []string
+	steps := map[string]progress{}
+	for _, tenantID := range slices.Sorted(maps.Keys(d.pending)) {
+		if !d.task.Ready(tenantID) {
+			continue
+		}
+
+		one := d.pending[tenantID]
+		steps[tenantID] = d.step(ctx, one)
+		if one.needsSearch(steps[tenantID].doneElsewhere) {
+			searched = append(searched, tenantID)
+		}
+	}
+
+	found, err := d.searchIndexes(ctx, searched)
+	if err != nil {
+		return 0, err
+	}
+
 	wait = leader.Idle
-	for i := range all {
-		if d.task.Try(all[i].TenantID, func() error { return d.step(ctx, &all[i]) }) {
+	for tenantID, step := range steps {
+		finish := func() error {
+			return cmp.Or(d.removeEntries(ctx, d.pending[tenantID], found, step.doneElsewhere), step.err)
+		}
+		if d.task.Try(tenantID, finish) {
 			wait = time.Second
 		}
 	}
-	return wait, err
+	return wait, nil
 }
 
-func (d *Deleter) step(ctx context.Context, one *Deletion) error {
-	if one.Status == DeletionEnding {
-		if left, err := d.o.EndRuns(ctx, one.TenantID, one.RequestedAt); err != nil || left > 0 {
-			return err
-		}
-		if waits, err := d.awaitsAudit(ctx, one); err != nil || waits {
-			return err
-		}
-		removed, _, err := d.o.Commands.removeTenant.Do(ctx, d.o.Store, "", one.TenantID)
-		if err != nil || removed == nil {
-			return err
-		}
-		d.o.Logger.Info("tenant deleted", zap.String("tenant_id", one.TenantID))
-		one = removed
+func (d *Deleter) noteChange(tenantID string, value []byte) {
+	var one Deletion
+	if json.Unmarshal(value, &one) != nil || one.Status == DeletionDone {
+		delete(d.pending, tenantID)
+		return
 	}
-	entries, err := d.entries(ctx, one.TenantID)
-	if err != nil {
+
+	if d.pending[tenantID] == nil {
+		d.pending[tenantID] = new(pendingDeletion)
+	}
+	d.pending[tenantID].Deletion = one
+}
+
+// progress is the result of a step.
+type progress struct {
+	// doneElsewhere says that nothing is left outside of the store and at the tenant's sellers.
+	doneElsewhere bool
+	err           error
+}
+
+// step does all that a deletion needs next, except for removing its entries from the indexes.
+func (d *Deleter) step(ctx context.Context, one *pendingDeletion) progress {
+	if one.Status == DeletionEnding {
+		one.scanned = time.Time{}
+		if err := d.removeTenant(ctx, &one.Deletion); err != nil || one.Status == DeletionEnding {
+			return progress{err: err}
+		}
+	}
+
+	done, err := d.removeElsewhere(ctx, &one.Deletion)
+	return progress{done && err == nil, err}
+}
+
+// removeTenant deletes the tenant's own data once nothing has to be waited for, and updates one.
+func (d *Deleter) removeTenant(ctx context.Context, one *Deletion) error {
+	if left, err := d.o.EndRuns(ctx, one.TenantID, one.RequestedAt); err != nil || left > 0 {
 		return err
 	}
+	if waits, err := d.awaitsAudit(ctx, one); err != nil || waits {
+		return err
+	}
+
+	removed, _, err := d.o.Commands.removeTenant.Do(ctx, d.o.Store, "", one.TenantID)
+	if err != nil || removed == nil {
+		return err
+	}
+	d.o.Logger.Info("tenant deleted", zap.String("tenant_id", one.TenantID))
+	*one = *removed
+	return nil
+}
+
+// needsSearch reports whether the indexes have to be searched for the tenant's entries: after its
+// removal, when nobody writes any more, and as the last check.
+func (p *pendingDeletion) needsSearch(doneElsewhere bool) bool {
+	if p.Status != DeletionRemoving {
+		return false
+	}
+	if p.scanned.IsZero() {
+		return true
+	}
+
+	settled := p.settledAt()
+	if time.Now().Before(settled) {
+		return false
+	}
+	return doneElsewhere || p.scanned.Before(settled)
+}
+
+// removeEntries deletes what a search has found of a tenant, and completes a deletion that has left nothing.
+func (d *Deleter) removeEntries(ctx context.Context, one *pendingDeletion, found indexEntries, doneElsewhere bool) error {
+	entries, searched := found.keys[one.TenantID]
+	if !searched {
+		return nil
+	}
+
+	one.scanned = time.Time{}
 	for piece := range slices.Chunk(entries, onePiece) {
 		if _, _, err := d.o.Commands.removeEntries.Do(ctx, d.o.Store, "", removeEntries{TenantID: one.TenantID, Keys: piece}); err != nil {
 			return err
 		}
 	}
-	if done, err := d.removeElsewhere(ctx, one); err != nil || !done {
-		return err
-	}
-	if len(entries) > 0 || one.RemovedAt == nil || time.Since(*one.RemovedAt) < settled {
+	if found.omitted[one.TenantID] {
 		return nil
 	}
-	_, _, err = d.o.Commands.removeEntries.Do(ctx, d.o.Store, "", removeEntries{TenantID: one.TenantID, Erased: one.Erase})
+	one.scanned = found.began
+
+	final := doneElsewhere && one.RemovedAt != nil && !found.began.Before(one.settledAt())
+	if !final || len(entries) > 0 {
+		return nil
+	}
+	_, _, err := d.o.Commands.removeEntries.Do(ctx, d.o.Store, "", removeEntries{TenantID: one.TenantID, Erased: one.Erase})
 	return err
 }
 
@@ -140,25 +230,4 @@ func (d *Deleter) awaitsAudit(ctx context.Context, one *Deletion) (bool, error) 
 		return err
 	})
 	return err == nil && d.o.AwaitsAudit(one.TenantID, head.Sequence), err
-}
-
-// entries returns the keys that a removed tenant still has.
-func (d *Deleter) entries(ctx context.Context, tenantID string) (keys []string, err error) {
-	err = d.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) error {
-		add := func(key string) bool {
-			keys = append(keys, strings.Clone(key))
-			return len(keys) < onePass
-		}
-		err := s.Scan(storage.Prefix(TenantKey(tenantID)+"/"), func(key string, _ []byte) bool { return add(key) })
-		for _, k := range storage.Declared[kind](d.o.Commands.registry) {
-			if err != nil || !k.deletedByKey() {
-				continue
-			}
-			err = s.Scan(storage.Prefix(k.prefix(tenantID)), func(key string, value []byte) bool {
-				return !k.belongsTo(tenantID, key, value) || add(key)
-			})
-		}
-		return err
-	})
-	return keys, err
 }

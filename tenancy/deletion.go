@@ -57,8 +57,40 @@ type UnendedRuns struct {
 
 // IsPendingDeletion reports whether a record of the store is a Deletion that has deleted no data yet.
 func IsPendingDeletion(key string, value []byte) bool {
+	d := DeletionIn(key, value)
+	return d != nil && d.Status == DeletionEnding
+}
+
+// DeletionIn returns the Deletion that a record of the store holds, or nil.
+func DeletionIn(key string, value []byte) *Deletion {
 	var d Deletion
-	return strings.HasPrefix(key, DeletionKeys) && json.Unmarshal(value, &d) == nil && d.Status == DeletionEnding
+	if !strings.HasPrefix(key, DeletionKeys) || json.Unmarshal(value, &d) != nil {
+		return nil
+	}
+	return &d
+}
+
+// DeletedRanges returns the ranges in which a Deleter removes keys of a tenant: the tenant's own, and
+// all that lies outside of the tenants' prefixes.
+func DeletedRanges(tenantID string) []storage.Range {
+	tenants := storage.Prefix(TenantKey(""))
+	return []storage.Range{{To: tenants.From}, storage.Prefix(TenantKey(tenantID) + "/"), {From: tenants.To}}
+}
+
+// DeletionSettles returns the time after which no request of a removed tenant writes any more.
+func DeletionSettles(r storage.Reader, tenantID string) (time.Time, error) {
+	d, err := readDeletion(r, tenantID)
+	if err != nil || d == nil {
+		return time.Time{}, err
+	}
+	return d.settledAt(), nil
+}
+
+func (d *Deletion) settledAt() time.Time {
+	if d.RemovedAt == nil {
+		return time.Time{}
+	}
+	return d.RemovedAt.Add(settled)
 }
 
 func readDeletion(r storage.Reader, tenantID string) (*Deletion, error) {

@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -116,14 +117,34 @@ func (k *kind) deletedByKey() bool {
 
 // belongsTo reports whether a record is of this kind and belongs to the tenant.
 func (k *kind) belongsTo(tenantID, key string, value []byte) bool {
+	return k.ownerAmong([]string{tenantID}, key, value) != ""
+}
+
+// ownerAmong returns the one of some tenants that a record belongs to, if it is of this kind, or "".
+func (k *kind) ownerAmong(tenantIDs []string, key string, value []byte) string {
+	inKey := strings.Contains(k.pattern, "{tenant}")
+	named := func(tenantID string) bool {
+		if inKey {
+			return strings.Contains(key, tenantID)
+		}
+		return bytes.Contains(value, []byte(tenantID))
+	}
+	if !slices.ContainsFunc(tenantIDs, named) {
+		return ""
+	}
+
 	owner, _, ok := k.match(key)
-	if !ok || strings.Contains(k.pattern, "{tenant}") {
-		return ok && owner == tenantID
+	if ok && !inKey {
+		var v struct {
+			TenantID string `json:"tenant_id"`
+		}
+		ok = json.Unmarshal(value, &v) == nil
+		owner = v.TenantID
 	}
-	var v struct {
-		TenantID string `json:"tenant_id"`
+	if !ok || !slices.Contains(tenantIDs, owner) {
+		return ""
 	}
-	return strings.Contains(string(value), tenantID) && json.Unmarshal(value, &v) == nil && v.TenantID == tenantID
+	return owner
 }
 
 // Unclaimed returns the keys in r that match no kind declared in reg. Tests call it, because export

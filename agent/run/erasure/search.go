@@ -29,42 +29,57 @@ type scope struct {
 // direct reports whether the buyer is the deleted tenant itself, and not a tenant that passed its work on.
 func (s scope) direct() bool { return s.Buyer.FirstOrigin == "" }
 
-// search looks through a range of keys from its end, so that it finds the newest runs first.
-type search struct {
+// stop is a scope with the number of tenants that have passed the work on to it.
+type stop struct {
 	scope
-	keys storage.Range
-	// examine returns the zero finding for a record that is not the buyer's.
-	examine func(r storage.Reader, key string, value []byte) (finding, error)
+	hops int
 }
 
-// plan returns the searches of a sweep, in their order.
-func (s *Service) plan(r storage.Reader, tenantID string) (all []*search, err error) {
-	deleted := tenancy.LocalBuyer{TenantID: tenantID}
-	scopes, err := s.scopes(r, deleted, run.MaxLocalHops)
-	if err != nil {
-		return nil, err
+// target is a stop of an erasure that takes part in a sweep.
+type target struct {
+	stop
+	erasure *erasure
+}
+
+// search looks through a range of a seller's keys from its end, so that it finds the newest runs first.
+// It reads each record once for all its targets.
+type search struct {
+	targets []*target
+	keys    storage.Range
+	examine examiner
+}
+
+// examiner returns what a record stands for, and the buyer whose data that is, or nobody.
+type examiner func(r storage.Reader, key string, value []byte) (finding, tenancy.LocalBuyer, error)
+
+// searchesAt returns the searches for targets with the same seller and hops, in their order.
+func searchesAt(targets []*target) []*search {
+	at := targets[0].scope
+	all := []*search{
+		{targets, storage.Prefix(webhook.DeliveryPrefix(at.SellerID)), at.examineDelivery},
+		{targets, storage.Prefix(state.ListPrefix(at.SellerID)), at.examineRun},
 	}
 
-	for _, at := range scopes {
+	for _, t := range targets {
 		all = append(all,
-			&search{at, storage.Prefix(webhook.DeliveryPrefix(at.SellerID)), at.examineDelivery},
-			&search{at, storage.Prefix(state.ListPrefix(at.SellerID)), at.examineRun},
-			&search{at, storage.Prefix(memory.BuyerPrefix(at.SellerID, at.Buyer)), examineNamespace},
-			at.searchPartnerMemory(),
+			&search{[]*target{t}, storage.Prefix(memory.BuyerPrefix(t.SellerID, t.Buyer)), t.examineNamespace},
+			t.searchPartnerMemory(),
 		)
-		if at.direct() {
-			all = append(all,
-				&search{at, storage.Prefix(tenancy.ChainPrefix(at.SellerID)), at.examineAuditRecord},
-				&search{at, storage.Prefix(note.Prefix(deleted.Domain())), examineNote},
-			)
-		}
 	}
-	return all, nil
+
+	direct := slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return !t.direct() })
+	if len(direct) > 0 {
+		all = append(all, &search{direct, storage.Prefix(tenancy.ChainPrefix(at.SellerID)), auditExaminer(direct)})
+	}
+	for _, t := range direct {
+		all = append(all, &search{[]*target{t}, storage.Prefix(note.Prefix(t.Buyer.Domain())), t.examineNote})
+	}
+	return all
 }
 
-// scopes returns the tenants that a buyer's work can have reached within a number of hops.
-func (s *Service) scopes(r storage.Reader, buyer tenancy.LocalBuyer, hops int) (all []scope, err error) {
-	if hops == 0 {
+// stops returns the tenants that a buyer's work can have reached, after it was passed on hops times.
+func (s *Service) stops(r storage.Reader, buyer tenancy.LocalBuyer, hops int) (all []stop, err error) {
+	if hops == run.MaxLocalHops {
 		return nil, nil
 	}
 
@@ -87,14 +102,18 @@ func (s *Service) scopes(r storage.Reader, buyer tenancy.LocalBuyer, hops int) (
 			return nil, err
 		}
 
-		all = append(all, scope{sellerID, buyer})
+		all = append(all, stop{scope{sellerID, buyer}, hops})
 		for _, key := range slices.Compact([]string{"", ownKey}) { // the buyer may not always have been pseudonymous
 			firstOrigin := outbound.FirstOrigin(seller, key, buyer.Origin(), buyer.FirstOrigin)
-			suppliers, err := s.scopes(r, tenancy.LocalBuyer{TenantID: sellerID, FirstOrigin: firstOrigin}, hops-1)
+			suppliers, err := s.stops(r, tenancy.LocalBuyer{TenantID: sellerID, FirstOrigin: firstOrigin}, hops+1)
 			if err != nil {
 				return nil, err
 			}
-			all = append(all, suppliers...)
+			for _, at := range suppliers {
+				if !slices.Contains(all, at) {
+					all = append(all, at)
+				}
+			}
 		}
 	}
 	return all, nil
@@ -102,13 +121,13 @@ func (s *Service) scopes(r storage.Reader, buyer tenancy.LocalBuyer, hops int) (
 
 // page is the result of one read of a search.
 type page struct {
-	findings []finding
+	findings map[*target][]finding
 	rest     storage.Range
 	last     bool
 }
 
 func (s *search) read(r storage.Reader) (page, error) {
-	p := page{rest: s.keys}
+	p := page{rest: s.keys, findings: map[*target][]finding{}}
 	p.rest.Reverse = true
 
 	var keys []string
@@ -124,12 +143,14 @@ func (s *search) read(r storage.Reader) (page, error) {
 	p.last = len(keys) < pageSize
 
 	for i, key := range keys {
-		found, err := s.examine(r, key, values[i])
+		found, buyer, err := s.examine(r, key, values[i])
 		if err != nil {
 			return p, err
 		}
-		if found != (finding{}) && !slices.Contains(p.findings, found) {
-			p.findings = append(p.findings, found)
+		for _, t := range s.targets {
+			if t.Buyer.Covers(buyer) && !slices.Contains(p.findings[t], found) {
+				p.findings[t] = append(p.findings[t], found)
+			}
 		}
 		p.rest.To = key
 	}
@@ -154,54 +175,60 @@ func (s scope) readRun(r storage.Reader, runID string) (st *state.State, buyer t
 	return st, buyer, err
 }
 
-func (s scope) examineRun(r storage.Reader, key string, _ []byte) (finding, error) {
-	found := finding{Run: strings.TrimPrefix(key, state.ListPrefix(s.SellerID))}
-	st, buyer, err := s.readRun(r, found.runID())
-	if err != nil || !s.Buyer.Covers(buyer) {
-		return finding{}, err
-	}
-
-	found.state = st
-	return found, nil
+func (s scope) examineRun(r storage.Reader, key string, _ []byte) (found finding, buyer tenancy.LocalBuyer, err error) {
+	found.Run = strings.TrimPrefix(key, state.ListPrefix(s.SellerID))
+	found.state, buyer, err = s.readRun(r, found.runID())
+	return found, buyer, err
 }
 
-func (s scope) examineDelivery(r storage.Reader, key string, value []byte) (found finding, err error) {
+func (s scope) examineDelivery(r storage.Reader, key string, value []byte) (_ finding, _ tenancy.LocalBuyer, err error) {
 	runID, buyer := webhook.DeliveryOwner(value)
 	if buyer.IsZero() && runID != "" { // an earlier release doesn't store it
 		_, buyer, err = s.readRun(r, runID)
 	}
-
-	if s.Buyer.Covers(buyer) {
-		found.Delivery = key
-	}
-	return found, err
+	return finding{Delivery: key}, buyer, err
 }
 
-func examineNamespace(_ storage.Reader, key string, namespace []byte) (finding, error) {
-	return finding{Namespace: string(namespace), Listing: key}, nil
+func (s scope) examineNamespace(_ storage.Reader, key string, namespace []byte) (finding, tenancy.LocalBuyer, error) {
+	return finding{Namespace: string(namespace), Listing: key}, s.Buyer, nil
 }
 
 // searchPartnerMemory finds the namespace whose name follows from the buyer alone, even if no
 // other record names it.
-func (s scope) searchPartnerMemory() *search {
-	namespace := tool.User{Origin: s.Buyer.Origin(), FirstOrigin: s.Buyer.FirstOrigin}.PartnerNamespace()
-	examine := func(storage.Reader, string, []byte) (finding, error) { return finding{Namespace: namespace}, nil }
-	return &search{s, memory.Keys(s.SellerID, namespace), examine}
+func (t *target) searchPartnerMemory() *search {
+	namespace := tool.User{Origin: t.Buyer.Origin(), FirstOrigin: t.Buyer.FirstOrigin}.PartnerNamespace()
+	examine := func(storage.Reader, string, []byte) (finding, tenancy.LocalBuyer, error) {
+		return finding{Namespace: namespace}, t.Buyer, nil
+	}
+	return &search{[]*target{t}, memory.Keys(t.SellerID, namespace), examine}
 }
 
-// examineAuditRecord finds the memory that an earlier release has written for runs that have expired.
-func (s scope) examineAuditRecord(r storage.Reader, _ string, record []byte) (finding, error) {
-	namespace := memory.WrittenBy(record, s.Buyer.Domain())
-	if !tool.IsBuyerNamespace(namespace) {
-		return finding{}, nil
+// auditExaminer finds the memory that an earlier release has written for runs that have expired.
+func auditExaminer(targets []*target) examiner {
+	domains := make([][]byte, len(targets))
+	for i, t := range targets {
+		domains[i] = []byte(t.Buyer.Domain())
 	}
 
-	if used, err := memory.HasValues(r, s.SellerID, namespace); !used {
-		return finding{}, err
+	return func(r storage.Reader, _ string, record []byte) (none finding, nobody tenancy.LocalBuyer, err error) {
+		for i, t := range targets {
+			if !bytes.Contains(record, domains[i]) { // which saves decoding it for each target
+				continue
+			}
+
+			namespace := memory.WrittenBy(record, t.Buyer.Domain())
+			if !tool.IsBuyerNamespace(namespace) {
+				continue
+			}
+			if used, err := memory.HasValues(r, t.SellerID, namespace); !used {
+				return none, nobody, err
+			}
+			return finding{Namespace: namespace}, t.Buyer, nil
+		}
+		return none, nobody, nil
 	}
-	return finding{Namespace: namespace}, nil
 }
 
-func examineNote(_ storage.Reader, key string, _ []byte) (finding, error) {
-	return finding{Note: key}, nil
+func (s scope) examineNote(_ storage.Reader, key string, _ []byte) (finding, tenancy.LocalBuyer, error) {
+	return finding{Note: key}, s.Buyer, nil
 }
