@@ -55,6 +55,11 @@ type Simulation struct {
 // Commands returns a registry with all commands of a node.
 func Commands() *storage.Registry { return define().registry }
 
+// ScrubScope returns the ranges that a node compacts for the record of a deletion, or nil for all keys.
+func ScrubScope(r storage.Reader, key string, value []byte) ([]storage.Range, error) {
+	return scrubScope(r, key, value)
+}
+
 // Simulated is a node that runs in a Simulation.
 type Simulated struct {
 	n   *Node

@@ -51,6 +51,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		Fatal:      n.exitOnStoreFailure, OpenFiles: n.w.descriptors.perEngine,
 		ScrubAfter:   []string{tenancy.DeletionKeys, toolseal.DoneKey},
 		ScrubIgnores: tenancy.IsPendingDeletion,
+		ScrubScope:   scrubScope, ScrubUnfinished: stillDeletes,
 		LeastApplied: func() uint64 { return n.cluster.membership.LeastApplied(context.Background()) },
 		MayLead:      func(r storage.Reader) error { return readable(r, who.StackID, n.o.StoreVersion) },
 	})

@@ -155,7 +155,7 @@ func ListOffers(r storage.Reader, peeringID string) ([]Offer, error) {
 
 // TenantOffers returns a tenant's offers of one agent, or of all if agentID is "".
 func TenantOffers(r storage.Reader, tenantID, agentID string) ([]Offer, error) {
-	prefix := tenancy.TenantKey(tenantID, "offers", "")
+	prefix := OfferPrefix(tenantID)
 	if agentID != "" {
 		prefix += agentID + "/"
 	}
@@ -169,3 +169,6 @@ func declareOffers(reg *storage.Registry) {
 	tenancy.Platform.Declare(reg, grantMemoryKeys+"{peering}")
 	reg.Declare(Migration{Feature: feature.PrivateMemory, Apply: includePrivateMemory})
 }
+
+// OfferPrefix returns the prefix of the keys of a tenant's offers.
+func OfferPrefix(tenantID string) string { return tenancy.TenantKey(tenantID, "offers", "") }

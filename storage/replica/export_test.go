@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
@@ -157,4 +158,18 @@ func (s *Store) CompactState() error {
 		return err
 	}
 	return s.cur.db.Compact(context.Background(), []byte(metaPrefix), []byte(dataEnd), false)
+}
+
+// ForgetScrubbedRecords leaves only that record of the last scrub which Preview 8 writes.
+func (s *Store) ForgetScrubbedRecords() error {
+	st := s.acquire()
+	defer st.release()
+	return errors.Join(st.db.Delete(scrubbedRecordsKey, pebble.NoSync), st.db.Flush())
+}
+
+// CompactedBytes returns how many bytes the state's compactions have written.
+func (s *Store) CompactedBytes() uint64 {
+	st := s.acquire()
+	defer st.release()
+	return st.db.Metrics().Total().TableBytesCompacted
 }

@@ -92,6 +92,12 @@ type Options struct {
 	ScrubAfter []string
 	// ScrubIgnores, if set, reports whether a record under ScrubAfter counts as absent.
 	ScrubIgnores func(key string, value []byte) bool
+	// ScrubScope, if set, returns the ranges that hold all that was deleted for a record under
+	// ScrubAfter, or nil if that can be anywhere. Only those are compacted.
+	ScrubScope func(r storage.Reader, key string, value []byte) ([]storage.Range, error)
+	// ScrubUnfinished, if set, reports whether data is still being deleted for a record under
+	// ScrubAfter. The repetition of a scrub compacts only the scopes of these, and the saved results.
+	ScrubUnfinished func(key string, value []byte) bool
 	// LeastApplied returns the last entry that all members have applied, or 0 if that is unknown. It may
 	// block for a few seconds. Without it, a replica with other members doesn't scrub its log.
 	LeastApplied func() uint64

@@ -1,13 +1,14 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 	"go.uber.org/zap"
 
@@ -112,18 +113,16 @@ func (s *Store) scrubStateIfDue() (index uint64, err error) {
 		return last.Index, nil
 	}
 
-	next, err := s.nextScrub(st, last)
+	next, err := s.nextScrub(st, last, repeat)
 	if err != nil {
 		return 0, err
 	}
-	if repeat || next.Digest != last.Digest {
-		if err := s.scrubState(st, next); err != nil {
-			return 0, err
-		}
+	if err := s.scrubState(st, next); err != nil {
+		return 0, err
 	}
 
 	s.scrubber.handled.Store(changes)
-	return next.Index, nil
+	return next.record.Index, nil
 }
 
 func readScrubRecord(db *pebble.DB) (record scrubRecord, err error) {
@@ -134,61 +133,106 @@ func readScrubRecord(db *pebble.DB) (record scrubRecord, err error) {
 	return record, err
 }
 
-// nextScrub returns the record of a scrub that begins now.
-func (s *Store) nextScrub(st *state, last scrubRecord) (scrubRecord, error) {
+// scrubPlan is a scrub that begins now.
+type scrubPlan struct {
+	// scope is empty if nothing has to be compacted.
+	scope  []pebble.KeyRange
+	record scrubRecord
+	// hashes is the next value of scrubbedRecordsKey, or nil if that stays.
+	hashes []byte
+}
+
+func (s *Store) nextScrub(st *state, last scrubRecord, repeat bool) (plan scrubPlan, err error) {
 	view := &snapshot{state: st}
 	defer view.close()
 
-	var digest uint64 // 0 without records, as in a state that was never scrubbed
-	for _, prefix := range s.o.ScrubAfter {
-		err := view.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
-			if s.o.ScrubIgnores == nil || !s.o.ScrubIgnores(key, value) {
-				digest += xxhash.Sum64String(key + "\x00" + string(value))
-			}
-			return true
-		})
-		if err != nil {
-			return last, err
+	all, err := s.readTriggers(view)
+	if err != nil {
+		return plan, err
+	}
+	scrubbed, err := get(st.db, scrubbedRecordsKey)
+	if err != nil {
+		return plan, err
+	}
+	if hashes := all.encodeHashes(); !bytes.Equal(hashes, scrubbed) { // also after an earlier release's scrub
+		plan.hashes = hashes
+	}
+
+	var due triggers
+	var results []storage.Range
+	plan.record = last
+	if repeat {
+		due = s.unfinished(all)
+		results = append(results, storage.Prefix(savedResults))
+		if plan.record.Again, err = repeatAgain(view, last); err != nil {
+			return plan, err
 		}
 	}
 
-	if digest != last.Digest {
-		next := scrubRecord{Digest: digest, Index: view.Index(), Again: time.Now().Add(scrubAgainAfter)}
-		return next, view.err
+	if digest := all.digest(); digest != last.Digest {
+		plan.record = scrubRecord{Digest: digest, Index: view.Index(), Again: time.Now().Add(scrubAgainAfter)}
+		changed := all.without(scrubbed)
+		if len(changed) == 0 { // a record is gone, and its scope is unknown
+			plan.scope = allKeys()
+			return plan, view.err
+		}
+		due = append(due, changed...)
 	}
 
-	// After an outage, results that have long expired may not have been removed yet.
-	expiry, saved, err := storage.NextAnswer(view)
-	next := scrubRecord{Digest: digest, Index: last.Index}
+	plan.scope = s.scopeOf(view, due, results...)
+	return plan, view.err
+}
+
+func (s *Store) unfinished(all triggers) triggers {
+	return slices.DeleteFunc(slices.Clone(all), func(t trigger) bool {
+		return s.o.ScrubUnfinished == nil || !s.o.ScrubUnfinished(t.key, t.value)
+	})
+}
+
+// repeatAgain returns when a repetition has to be repeated, or zero. After an outage, results that
+// have long expired may not have been removed yet.
+func repeatAgain(r storage.Reader, last scrubRecord) (again time.Time, err error) {
+	expiry, saved, err := storage.NextAnswer(r)
 	if saved && expiry.Before(last.Again.Add(storage.AnswerTTL-scrubAgainAfter)) {
-		next.Again = time.Now().Add(scrubAgainAfter)
+		again = time.Now().Add(scrubAgainAfter)
 	}
-	return next, err
+	return again, err
 }
 
 // scrubState rewrites the state's tables, and records that.
-func (s *Store) scrubState(st *state, record scrubRecord) error {
+func (s *Store) scrubState(st *state, plan scrubPlan) error {
+	if len(plan.scope) == 0 {
+		return recordHashes(st.db, plan.hashes)
+	}
 	if err := s.awaitEarlierReaders(st); err != nil {
 		return err
 	}
 
 	began := time.Now()
-	err := s.rewriteTables(st.db)
+	err := s.rewriteTables(st.db, plan.scope)
 	s.scrubber.rewriting = time.Since(began)
 	if err != nil {
 		return err
 	}
 
-	raw, err := json.Marshal(record)
+	raw, err := json.Marshal(plan.record)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(st.db.Set(scrubKey, raw, pebble.NoSync), st.db.Flush()); err != nil {
+	if err := errors.Join(st.db.Set(scrubKey, raw, pebble.NoSync), recordHashes(st.db, plan.hashes), st.db.Flush()); err != nil {
 		return err
 	}
 
 	s.log.Info("removed deleted data from the store's files", zap.Duration("took", s.scrubber.rewriting))
 	return nil
+}
+
+// recordHashes stores the hashes unless they are nil. Losing them only makes the next scrub wider.
+func recordHashes(db *pebble.DB, hashes []byte) error {
+	if hashes == nil {
+		return nil
+	}
+	return db.Set(scrubbedRecordsKey, hashes, pebble.NoSync)
 }
 
 // AwaitScrub starts a scrub that is due, and waits until that has ended or failed, at most for limit.

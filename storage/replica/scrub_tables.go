@@ -51,19 +51,21 @@ func (s *Store) awaitEarlierReaders(st *state) error {
 	}
 }
 
-// rewriteTables compacts db until its tables hold no value that was deleted or overwritten before.
-func (s *Store) rewriteTables(db *pebble.DB) error {
+// rewriteTables compacts db until its tables hold no value within scope that was deleted or overwritten before.
+func (s *Store) rewriteTables(db *pebble.DB, scope []pebble.KeyRange) error {
 	levels, err := db.SSTables()
 	if err != nil {
 		return err
 	}
 
 	for _, step := range scrubSteps(levels[len(levels)-1]) {
-		if err := s.compactStep(db, step); err != nil {
-			return err
+		for _, part := range within(scope, step) {
+			if err := s.compactStep(db, part); err != nil {
+				return err
+			}
 		}
 	}
-	return s.rewritePinned(db)
+	return s.rewritePinned(db, scope)
 }
 
 // scrubSteps divides all keys into ranges, by the tables of the last level.
@@ -85,7 +87,7 @@ func scrubSteps(tables []pebble.SSTableInfo) (steps []pebble.KeyRange) {
 // rewritePinned rewrites the tables in which an earlier compaction has kept deleted values for a reader.
 // The engine only moves a table that nothing overlaps. So each gets a deletion of range keys above it,
 // which changes nothing, because the store has no keys of that type.
-func (s *Store) rewritePinned(db *pebble.DB) error {
+func (s *Store) rewritePinned(db *pebble.DB, scope []pebble.KeyRange) error {
 	levels, err := db.SSTables(pebble.WithProperties())
 	if err != nil {
 		return err
@@ -93,11 +95,11 @@ func (s *Store) rewritePinned(db *pebble.DB) error {
 
 	var pinned []pebble.KeyRange
 	for _, t := range slices.Concat(levels...) {
-		if t.Properties.SnapshotPinnedKeys == 0 {
+		keys := pebble.KeyRange{Start: t.Smallest.UserKey, End: slices.Concat(t.Largest.UserKey, []byte{0})}
+		if t.Properties.SnapshotPinnedKeys == 0 || len(within(scope, keys)) == 0 {
 			continue
 		}
 
-		keys := pebble.KeyRange{Start: t.Smallest.UserKey, End: slices.Concat(t.Largest.UserKey, []byte{0})}
 		if err := db.RangeKeyDelete(keys.Start, keys.End, pebble.NoSync); err != nil {
 			return err
 		}
