@@ -96,7 +96,7 @@ type callsView struct {
 
 // listCalls shows the approvals and questions that wait for a person, oldest first.
 func (q *request) listCalls() error {
-	calls, more, err := q.callsForPeople(q.r.Context(), 0)
+	calls, more, err := q.callsForPeople(q.r.Context(), client.DefaultLimit)
 	if err != nil {
 		return err
 	}
@@ -107,14 +107,15 @@ func (q *request) listCalls() error {
 	return q.show("calls.html", "Waiting calls", v)
 }
 
-// callsForPeople returns a page of approvals and one of questions, oldest first.
+// callsForPeople returns up to limit approvals and as many questions, oldest first.
 func (q *request) callsForPeople(ctx context.Context, limit int) (calls []client.OpenCall, more bool, err error) {
 	for _, needs := range []string{"approval", "answer"} {
-		page, err := q.api.Calls(client.CallFilter{Needs: needs}).Page(ctx, "", limit)
+		first, others, err := ui.First(ctx, q.api.Calls(client.CallFilter{Needs: needs}), limit)
 		if err != nil {
 			return nil, false, err
 		}
-		calls, more = append(calls, page.Items...), more || page.Next != ""
+		calls = append(calls, first...)
+		more = more || others
 	}
 	slices.SortStableFunc(calls, func(a, b client.OpenCall) int { return a.RequestedAt.Compare(b.RequestedAt) })
 	return calls, more, nil

@@ -148,14 +148,14 @@ func (q *request) prepareUse(v *entryView) error {
 		v.Shown, v.Use = string(shown), new(client.OfferUse)
 		return nil
 	}
-	rulesets, err := q.api.Rulesets().Page(ctx, "", client.MaxLimit)
+	rulesets, err := ui.All(ctx, q.api.Rulesets())
 	if err != nil {
 		return err
 	}
 	v.Shown = string(shown)
 	v.Use = &client.OfferUse{PolicyID: defaultRuleset, MaxDataClassification: "internal", NoClientTools: true}
 	v.Rulesets = []client.Ruleset{{ID: defaultRuleset}}
-	for _, r := range rulesets.Items {
+	for _, r := range rulesets {
 		if r.ID != defaultRuleset {
 			v.Rulesets = append(v.Rulesets, r)
 		}

@@ -69,18 +69,19 @@ func (q *request) showTalk() error {
 	if q.rights().Restricted() {
 		turns = memberTurns
 	}
-	page, err := q.api.Runs(client.RunFilter{ConversationID: conversationID}).Page(ctx, "", turns)
+	runs, more, err := ui.First(ctx, q.api.Runs(client.RunFilter{ConversationID: conversationID}), turns)
 	if err != nil {
 		return err
 	}
-	if len(page.Items) == 0 {
+	if len(runs) == 0 {
 		return errNoPage
 	}
-	v := talkView{ID: conversationID, Last: q.runLine(&page.Items[0]), Once: id.New(id.Idempotency), Here: ui.Path("conversations", conversationID)}
+	v := talkView{ID: conversationID, Last: q.runLine(&runs[0]), Once: id.New(id.Idempotency)}
+	v.Here = ui.Path("conversations", conversationID)
 	v.Unsolved = v.Last.State == "waiting"
 	if q.rights().Restricted() {
-		v.More = page.Next != ""
-		v.Context, err = q.api.Dialogue(ctx, page.Items)
+		v.More = more
+		v.Context, err = q.api.Dialogue(ctx, runs)
 	} else {
 		v.Context, err = q.api.RunMessages(ctx, v.Last.ID)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // explainView is the view of explain.html.
@@ -42,12 +43,12 @@ func (q *request) explainRoute() error {
 		Agent: strings.TrimSpace(q.query("agent")), Label: q.query("label"), User: q.query("user"), Session: q.query("session"), Region: q.query("region"),
 		Class: q.query("class"), Organization: q.query("organization"),
 	}
-	page, err := q.api.Agents().Page(q.r.Context(), "", client.MaxLimit)
+	agents, err := ui.All(q.r.Context(), q.api.Agents())
 	if err != nil && !fault.Is(err, fault.Forbidden) { // whoever may not list agents may still know one
 		return err
 	}
 	if err == nil {
-		v.Agents = page.Items
+		v.Agents = agents
 	}
 	if v.Agent != "" && q.problem == nil {
 		if err := q.explain(v); err != nil {

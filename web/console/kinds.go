@@ -132,12 +132,12 @@ func besideTool(q *request, v *objectView, raw json.RawMessage) error {
 	if v.Tool = &t; !q.rights().May("runs:create") {
 		return nil
 	}
-	page, err := q.api.Agents().Page(q.r.Context(), "", client.MaxLimit)
+	agents, err := ui.All(q.r.Context(), q.api.Agents())
 	if err != nil {
 		return err
 	}
 	v.Callers = &callers{ToolID: t.ID}
-	for _, a := range page.Items {
+	for _, a := range agents {
 		if slices.ContainsFunc(a.ToolIDs, func(id string) bool {
 			return id == t.ID || id == t.Server || slices.ContainsFunc(t.Offers, func(o client.OfferedTool) bool { return o.ID == id })
 		}) {

@@ -67,12 +67,12 @@ func (q *request) showNewRun() error {
 	if v.Like != "" {
 		v.Waits[0].Name = "same as the original run"
 	}
-	page, err := q.api.Agents().Page(q.r.Context(), "", client.MaxLimit)
+	agents, err := ui.All(q.r.Context(), q.api.Agents())
 	if err != nil && q.problem == nil && !fault.Is(err, fault.Forbidden) { // whoever may not list agents may still know one
 		return err
 	}
 	if err == nil {
-		v.Agents = page.Items
+		v.Agents = agents
 	}
 	return q.show("new-run.html", "New run", v)
 }

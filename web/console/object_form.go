@@ -50,7 +50,7 @@ func (o *objects) addForm(q *request, v *objectView) {
 	fields := o.fields(shown)
 	for i := range fields {
 		if strings.HasSuffix(fields[i].Name, ".agent_id") && q.rights().May("agents:read") {
-			for _, a := range ui.Items(q.api.Agents().Page(q.r.Context(), "", client.MaxLimit)) {
+			for _, a := range ui.Choices(q.r.Context(), q.api.Agents()) {
 				fields[i].Options = append(fields[i].Options, form.Option{Value: a.ID, Label: a.Name})
 			}
 		}

@@ -203,13 +203,21 @@ func (q *request) hideFirstSteps() error {
 
 // failures returns the newest failed runs that aren't tests.
 func (q *request) failures(ctx context.Context, filter client.RunFilter) (lines []runLine, err error) {
-	page, err := q.api.Runs(filter).Page(ctx, "", runsPage)
-	if err != nil {
-		return nil, err
-	}
-	for i := range page.Items {
-		if r := &page.Items[i]; !isTest(r) && !r.Candidate {
-			lines = append(lines, q.runLine(r))
+	const most = 20 // pages
+	for n, cursor := 0, ""; n < most && len(lines) < overviewRows; n++ {
+		page, err := q.api.Runs(filter).Page(ctx, cursor, runsPage)
+		if err != nil {
+			return nil, err
+		}
+
+		for i := range page.Items {
+			if r := &page.Items[i]; !isTest(r) && !r.Candidate {
+				lines = append(lines, q.runLine(r))
+			}
+		}
+		cursor = page.Next
+		if cursor == "" {
+			break
 		}
 	}
 	return lines[:min(len(lines), overviewRows)], nil

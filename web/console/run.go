@@ -145,12 +145,12 @@ func (q *request) runHead(ctx context.Context, runID string) (*runHead, error) {
 		return h, nil
 	}
 	h.Waits = append(h.Waits, waitsAtPeers([]client.ChildRun{{AgentID: r.AgentID, Waiting: r.Waiting, Children: r.Children}})...)
-	page, err := q.api.Calls(client.CallFilter{RunID: runID}).Page(ctx, "", client.MaxLimit)
+	calls, err := ui.All(ctx, q.api.Calls(client.CallFilter{RunID: runID}))
 	if err != nil {
 		return nil, err
 	}
-	for i := range page.Items {
-		if c := &page.Items[i]; c.Needs != "run" { // the tree of runs shows those
+	for i := range calls {
+		if c := &calls[i]; c.Needs != "run" { // the tree of runs shows those
 			h.Calls = append(h.Calls, q.callCard(c, runID))
 		}
 	}

@@ -177,12 +177,12 @@ func (q *request) countWaiting(v *runsView, filter client.RunFilter) error {
 		return nil
 	}
 	filter.Status = "waiting"
-	page, err := q.api.Runs(filter).Page(q.r.Context(), "", most+1)
+	waiting, more, err := ui.First(q.r.Context(), q.api.Runs(filter), most+1)
 	if err != nil {
 		return err
 	}
 	n := 0
-	for _, r := range page.Items {
+	for _, r := range waiting {
 		if v.Filter.Checks != "" || !isTest(&r) {
 			n++
 		}
@@ -191,6 +191,8 @@ func (q *request) countWaiting(v *runsView, filter client.RunFilter) error {
 	switch {
 	case n > most:
 		v.Statuses[i].Count = fmt.Sprintf("%d+", most)
+	case n > 0 && more: // some were tests
+		v.Statuses[i].Count = fmt.Sprintf("%d+", n)
 	case n > 0:
 		v.Statuses[i].Count = count(n)
 	}

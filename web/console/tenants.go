@@ -98,8 +98,8 @@ func (q *request) listTenants() error {
 	}
 	if cursor != "" {
 		v.First = Root + "tenants"
-	} else if gone, err := q.api.TenantDeletions().Page(q.r.Context(), "", 0); err == nil { // the page is worth showing without them
-		v.Deletions = gone.Items
+	} else if gone, err := ui.All(q.r.Context(), q.api.TenantDeletions()); err == nil { // the page is worth showing without them
+		v.Deletions = gone
 	}
 	if page.Next != "" {
 		v.Next = Root + "tenants?" + url.Values{"cursor": {page.Next}}.Encode()

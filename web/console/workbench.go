@@ -105,18 +105,18 @@ func (q *request) agentForm(definition json.RawMessage) *agentForm {
 		f.Tools = append(f.Tools, choice{Value: toolID, Chosen: true})
 	}
 	if q.rights().May("models:list") {
-		for _, m := range ui.Items(q.api.Models().Page(ctx, "", client.MaxLimit)) {
+		for _, m := range ui.Choices(ctx, q.api.Models()) {
 			if slices.Contains(m.Capabilities, "chat") {
 				f.Models = append(f.Models, choice{Value: m.ID})
 			}
 		}
 	}
 	if q.rights().May("tenants:admin") {
-		for _, p := range ui.Items(q.api.Rulesets().Page(ctx, "", client.MaxLimit)) {
+		for _, p := range ui.Choices(ctx, q.api.Rulesets()) {
 			f.Policies = append(f.Policies, choice{Value: p.ID})
 		}
 	}
-	for _, t := range ui.Items(q.api.Tools().Page(ctx, "", client.MaxLimit)) {
+	for _, t := range ui.Choices(ctx, q.api.Tools()) {
 		about := t.Description
 		if t.Approval == "always" {
 			about = "Needs approval. " + about

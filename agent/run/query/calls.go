@@ -78,7 +78,7 @@ func (s *Service) ListCalls(ctx context.Context, r storage.Read, tenantID string
 
 // readCalls returns the calls in a span, and the last entry that was looked at if there may be more.
 func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, span storage.Range, limit int) (list []run.Call, next string, err error) {
-	entries, err := callEntries(v, tenantID, f, span)
+	entries, last, err := callEntries(v, tenantID, f, span)
 	if err != nil {
 		return nil, "", err
 	}
@@ -108,37 +108,52 @@ func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, s
 		}
 		list = append(list, c.Call)
 	}
-	if len(entries) == state.MaxScanned {
-		next = entries[state.MaxScanned-1]
-	}
-	return list, next, nil
+	return list, last, nil
 }
 
-// callEntries returns up to MaxScanned entries of the list of calls in span. With a RunID or an
-// Owner, it reads only the calls of the runs that they select.
-func callEntries(r storage.Reader, tenantID string, f CallFilter, span storage.Range) (entries []string, err error) {
-	add := func(key string, _ []byte) bool {
-		entries = append(entries, strings.Clone(key[len(state.CallListPrefix(tenantID)):]))
-		return len(entries) < state.MaxScanned
-	}
+// maxSkipped is how many entries of calls with other needs one read skips at most.
+const maxSkipped = 10 * state.MaxScanned
+
+// callEntries returns up to MaxScanned entries of the list of calls in span, and the last entry that
+// was looked at if there may be more. With a RunID or an Owner, it reads only the calls of the runs
+// that they select.
+func callEntries(r storage.Reader, tenantID string, f CallFilter, span storage.Range) (entries []string, last string, err error) {
+	prefix := state.CallListPrefix(tenantID)
 	if f.RunID == "" && f.Owner == "" {
-		err = r.Scan(span, add)
-		return entries, err
+		skipped := 0
+		err = r.Scan(span, func(key string, needs []byte) bool {
+			if f.Needs != "" && len(needs) > 0 && string(needs) != string(f.Needs) {
+				skipped++
+			} else {
+				entries = append(entries, strings.Clone(key[len(prefix):]))
+			}
+
+			if len(entries) == state.MaxScanned || skipped == maxSkipped {
+				last = strings.Clone(key[len(prefix):])
+			}
+			return last == ""
+		})
+		return entries, last, err
 	}
+
 	tree, err := f.runs(r, tenantID)
 	for _, st := range tree {
 		calls, err := st.OpenCalls(r)
 		if err != nil && !state.Unreadable(err) {
-			return nil, err
+			return nil, "", err
 		}
 		for _, c := range calls {
-			if key := c.ListKey(tenantID); c.Elsewhere == "" && key >= span.From {
-				add(key, nil)
+			if key := c.ListKey(tenantID); c.Elsewhere == "" && key >= span.From && f.has(&c.Call) {
+				entries = append(entries, key[len(prefix):])
 			}
 		}
 	}
+
 	slices.Sort(entries)
-	return entries[:min(len(entries), state.MaxScanned)], err
+	if len(entries) > state.MaxScanned {
+		return entries[:state.MaxScanned], entries[state.MaxScanned-1], err
+	}
+	return entries, "", err
 }
 
 // setCallDeadline sets the call's Deadline. ends has the latest ends of runs that were read already, in Unix milliseconds.

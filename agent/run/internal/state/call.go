@@ -204,7 +204,7 @@ func (k Keys) writeCall(tx storage.Tx, key string, c *CallRecord) error {
 	tx.Set(key, raw)
 	c.assign(tx, k.TenantID, false)
 	if c.IsOpen() && c.Elsewhere == "" {
-		tx.Set(c.ListKey(k.TenantID), nil)
+		tx.Set(c.ListKey(k.TenantID), []byte(c.Needs)) // so that a list of other calls needn't read this one
 	} else {
 		tx.Delete(c.ListKey(k.TenantID))
 	}

@@ -155,9 +155,9 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"run-unindexed", // where the index by principal begins
 		t+"run-conversation/{first run}/{ms}/{run}",
 		t+"run-parent/{parent}/{ms}/{run}",
-		t+"run-call/{ms}/{run}/{call}",
-		t+"run-key/{hash}",   // idempotency keys
-		t+"run-retry/{hash}", // the runs of events with one input, which a client may send again
+		t+"run-call/{ms}/{run}/{call}", // what the call needs; empty if an earlier release has written it
+		t+"run-key/{hash}",             // idempotency keys
+		t+"run-retry/{hash}",           // the runs of events with one input, which a client may send again
 		t+"quota/grant/{peering}/{origin tenant}",
 		t+"grant-run/{peering}/{origin tenant}/{child or held or upload}/{ms}/{run}",
 		t+"tool-offers/{queue}",

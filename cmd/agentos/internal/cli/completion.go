@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -22,15 +23,31 @@ type completer func(ctx context.Context, a *App, args []string) ([]string, error
 
 // listed returns a completer for items that a node lists. as returns an item's id and what it is, or "" for one to leave out.
 func listed[T any](role string, from func(*client.Client) *client.List[T], as func(*T) (id, about string)) completer {
+	return listedPages(role, from, as, math.MaxInt)
+}
+
+// listedPages is listed for the first pages of a list. If a later page fails or time runs out, it
+// returns what it has found.
+func listedPages[T any](role string, from func(*client.Client) *client.List[T], as func(*T) (id, about string), pages int) completer {
 	return func(ctx context.Context, a *App, _ []string) (found []string, err error) {
 		err = a.WithConn(role, func(c *Conn) error {
-			page, err := from(c.Client).Page(ctx, "", client.MaxLimit)
-			if err != nil {
-				return err
-			}
-			for i := range page.Items {
-				if id, about := as(&page.Items[i]); id != "" {
-					found = append(found, Escape(id)+"\t"+Escape(about))
+			for n, cursor := 0, ""; n < pages; n++ {
+				page, err := from(c.Client).Page(ctx, cursor, client.MaxLimit)
+				if err != nil && n == 0 {
+					return err
+				}
+				if err != nil {
+					break
+				}
+
+				for i := range page.Items {
+					if id, about := as(&page.Items[i]); id != "" {
+						found = append(found, Escape(id)+"\t"+Escape(about))
+					}
+				}
+				cursor = page.Next
+				if cursor == "" {
+					break
 				}
 			}
 			return nil
@@ -44,12 +61,12 @@ func arguments() map[string]completer {
 	runs := func(c *client.Client) *client.List[client.Run] { return c.Runs(client.RunFilter{}) }
 	peer := func(p *client.KnownPeer) (string, string) { return p.StackID, p.Organization + ", " + PeerState(p) }
 	return map[string]completer{
-		"RUN": listed(RoleUser, runs, func(r *client.Run) (string, string) {
+		"RUN": listedPages(RoleUser, runs, func(r *client.Run) (string, string) {
 			if fleet.IsProbe(r) {
 				return "", ""
 			}
 			return r.ID, r.AgentID + ", " + r.Status + " " + Ago(r.CreatedAt, time.Now())
-		}),
+		}, 1), // the newest
 		"CALL":  openCalls,
 		"AGENT": listed(RoleUser, (*client.Client).Agents, func(v *client.Agent) (string, string) { return v.ID, v.Name }),
 		"TOOL":  listed(RoleUser, (*client.Client).Tools, func(v *client.Tool) (string, string) { return v.ID, Truncate(v.Description, 50) }),

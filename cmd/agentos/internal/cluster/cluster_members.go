@@ -179,14 +179,16 @@ func secretsAdmitting(ctx context.Context, c *cli.Conn, stackID string) ([]clien
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 
-	page, err := c.BaseClient().JoinSecrets().Page(ctx, "", 0)
-	if err != nil {
-		return nil, err
+	var admitting []client.JoinSecret
+	for s, err := range c.BaseClient().JoinSecrets().All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if s.RevokedAt == nil && slices.Contains(s.Nodes, stackID) {
+			admitting = append(admitting, s)
+		}
 	}
-
-	return slices.DeleteFunc(page.Items, func(s client.JoinSecret) bool {
-		return s.RevokedAt != nil || !slices.Contains(s.Nodes, stackID)
-	}), nil
+	return admitting, nil
 }
 
 // warnOfSecrets names the join secrets that still admit a removed node. If the called node no longer

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"errors"
 	"strings"
 	"time"
@@ -37,13 +38,22 @@ Start every node with it each time, so that a node that has lost its data direct
 	}, clusterSecretCreateCommand(a), get, &cobra.Command{
 		Use: "list", Short: "List the join secrets, without their values", Example: "  agentos cluster secret list", Args: cli.NoArgs,
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
-			all, err := c.JoinSecrets().Page(cmd.Context(), "", 0)
-			if err != nil {
-				return err
+			var all []client.JoinSecret
+			var raw []json.RawMessage
+			for page, err := range c.JoinSecrets().Pages(cmd.Context()) {
+				if err != nil {
+					return err
+				}
+				all = append(all, page.Items...)
+				raw = append(raw, page.Raw...)
+			}
+
+			if a.Output == "json" && len(all) > 0 {
+				return printJoinSecrets(a, c, raw)
 			}
 			return a.PrintResponse(c, func(t *cli.Table) {
 				t.Layout = list.Layout
-				for _, s := range all.Items {
+				for _, s := range all {
 					list.Row(t, s)
 				}
 			}, list.Heads...)
@@ -153,4 +163,18 @@ that the new node can authenticate the cluster. It is shown once: treat it like 
 	cmd.Flags().IntVar(&uses, "uses", 1, "how many nodes can join with it")
 	cmd.Flags().StringVar(&out, "out", "", "write the token to this new file (mode 0600) instead of printing it")
 	return cmd
+}
+
+// printJoinSecrets prints the response of the list's last page with the items of all pages.
+func printJoinSecrets(a *cli.App, c *cli.Conn, items []json.RawMessage) (err error) {
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(c.Body(), &members); err != nil {
+		return err
+	}
+	if members["join_secrets"], err = json.Marshal(items); err != nil {
+		return err
+	}
+
+	a.SayWarnings(c)
+	return a.PrintJSON(members)
 }

@@ -303,12 +303,24 @@ func (w *pairing) awaitPeer(ctx context.Context, org planOrg, n planNode) error 
 
 // peerUsable returns the reason why a node can't work with the other side of the peering yet, or nil if it can.
 func (w *pairing) peerUsable(ctx context.Context, c *client.Client) error {
-	page, err := c.Peers().Page(ctx, "", client.MaxLimit)
-	if err != nil {
-		return err
+	var peers []client.KnownPeer
+	var away []client.AwayPeer
+	for page, err := range c.Peers().Pages(ctx) {
+		if err != nil {
+			return err
+		}
+
+		peers = append(peers, page.Items...)
+		if away != nil {
+			continue
+		}
+		if err := page.Beside("unreachable", &away); err != nil {
+			return err
+		}
 	}
+
 	var why []string
-	for _, p := range page.Items {
+	for _, p := range peers {
 		switch {
 		case p.PeeringID != w.id:
 		case !p.Reachable:
@@ -320,10 +332,6 @@ func (w *pairing) peerUsable(ctx context.Context, c *client.Client) error {
 		default:
 			return nil
 		}
-	}
-	var away []client.AwayPeer
-	if err := page.Beside("unreachable", &away); err != nil {
-		return err
 	}
 	for _, u := range away {
 		if u.PeeringID == w.id {

@@ -58,13 +58,15 @@ func (s *session) confirm(ctx context.Context, agentID string, runs int) error {
 // forward sends the input of source to the offer, with all restrictions of its request.
 func (s *session) forward(ctx context.Context, c *client.Client, source *client.Run, limit *float64) (runID string, err error) {
 	if source.ConversationID != "" {
-		earlier, err := c.Runs(client.RunFilter{ConversationID: source.ConversationID, To: source.CreatedAt}).Page(ctx, "", 1)
-		if err != nil {
-			return "", err
-		}
-		if len(earlier.Items) > 0 {
-			return "", fault.New(fault.Conflict,
-				"The run can't be replayed at a peer because it depends on earlier messages in its conversation.")
+		earlier := c.Runs(client.RunFilter{ConversationID: source.ConversationID, To: source.CreatedAt})
+		for page, err := range earlier.Pages(ctx) {
+			if err != nil {
+				return "", err
+			}
+			if len(page.Items) > 0 {
+				return "", fault.New(fault.Conflict,
+					"The run can't be replayed at a peer because it depends on earlier messages in its conversation.")
+			}
 		}
 	}
 	req := source.Request()

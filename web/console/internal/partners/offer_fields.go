@@ -3,7 +3,6 @@ package partners
 import (
 	"cmp"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -75,7 +74,7 @@ func sellerFields(q *ui.Request, d *draft) form.Fields {
 	}
 
 	if d.TenantID == q.TenantID { // an operator can't list the agents of others
-		for _, a := range ui.Items(q.API.Agents().Page(q.Context(), "", client.MaxLimit)) {
+		for _, a := range ui.Choices(q.Context(), q.API.Agents()) {
 			agent.Options = append(agent.Options, form.Option{Value: a.ID, Label: a.Name})
 		}
 	}
@@ -87,7 +86,7 @@ func partnerFields(q *ui.Request, d *draft) form.Fields {
 	partner := form.Field{
 		Name: "organization", Label: "Peer", Hint: "The paired organisation that receives the offer.", Required: true, Half: true,
 	}
-	for _, p := range ui.Items(q.API.Peerings().Page(q.Context(), "", client.MaxLimit)) {
+	for _, p := range ui.Choices(q.Context(), q.API.Peerings()) {
 		if p.State == "active" {
 			partner.Options = append(partner.Options, form.Option{Value: p.Organization})
 		}

@@ -184,12 +184,16 @@ func listPartners(q *ui.Request) (err error) {
 	v.MarkFaults(q)
 
 	if q.Operator() {
-		page, err := q.API.Peerings().Page(q.Context(), "", client.MaxLimit)
+		pages, err := ui.Pages(q.Context(), q.API.Peerings())
 		if err != nil {
 			return err
 		}
-		_ = page.Beside("requests", &v.Requests) // the member is optional
-		v.Invitations = slices.DeleteFunc(page.Items, func(p client.Peering) bool { return p.State != "invited" })
+
+		_ = pages[0].Beside("requests", &v.Requests) // the member is optional
+		for _, page := range pages {
+			invited := slices.DeleteFunc(page.Items, func(p client.Peering) bool { return p.State != "invited" })
+			v.Invitations = append(v.Invitations, invited...)
+		}
 	}
 	return q.Show(ui.Page{Template: "partners.html", Title: "Peers", View: v})
 }
