@@ -56,6 +56,9 @@ func TestReview_GrantWithdrawn(t *testing.T) {
 			tx.Set(peerings.Prefix()+"prg_a", nil)
 			return 0, nil
 		})
+		if _, _, err := touch.Do(t.Context(), w.store, "", 0); err != nil { // a peering exists before its runs
+			t.Fatal(err)
+		}
 		w.session.id, w.session.free = w.mustSession(t, stackID, 10), 1
 		if !w.under(t, "run_1", "tnt_theirs", 1) {
 			t.Fatal("refused")

@@ -22,7 +22,7 @@ import (
 )
 
 // Reviewer is the leader's task that reviews all unfinished runs when it takes over, and when a key,
-// a tenant or a peering changes.
+// a tenant or a peering changes. Their creation takes no right away, and needs no review.
 //
 // A local run needs no review, because its rights are looked up when it continues. But a run that
 // waits at a peer continues there without asking, and one of a revoked peering should not wait on.
@@ -32,26 +32,48 @@ type Reviewer struct {
 	runs     *service.Service
 	peerings run.Peerings
 	task     *leader.Task
+	existing existing
+	unwatch  []func()
 }
+
+// restFactor is the ratio of the pause after a review to the time for which it has read runs.
+const restFactor = 4
 
 // NewReviewer registers the task with store, which must not have been started. peerings may be nil.
 func NewReviewer(store storage.Store, c *Commands, runs *service.Service, peerings run.Peerings, log *zap.Logger) *Reviewer {
 	rv := &Reviewer{store: store, commands: c, runs: runs, peerings: peerings}
-	watch := tenancy.IdentityKeys()
+	rv.task = leader.Start(leader.Options{Store: store, Name: "run_review", Pass: rv.reviewAll, End: rv.existing.reset, Logger: log})
+
+	rv.existing.changed = rv.task.Wake
+	rv.existing.prefixes = tenancy.IdentityKeys()
 	if peerings != nil {
-		watch = append(watch, peerings.Prefix())
+		rv.existing.prefixes = append(rv.existing.prefixes, peerings.Prefix())
 	}
-	rv.task = leader.Start(leader.Options{Store: store, Name: "run_review", Pass: rv.reviewAll, Watch: watch, Logger: log})
+	for _, prefix := range rv.existing.prefixes {
+		rv.unwatch = append(rv.unwatch, store.Watch(prefix, &rv.existing))
+	}
 	return rv
 }
 
 // Close stops watching the store.
-func (rv *Reviewer) Close() { rv.task.Close() }
+func (rv *Reviewer) Close() {
+	for _, stop := range rv.unwatch {
+		stop()
+	}
+	rv.task.Close()
+}
 
 // reviewAll is one pass of the review. It ends with a pause, because any tenant can wake it at will.
 func (rv *Reviewer) reviewAll(ctx context.Context) (time.Duration, error) {
+	if rv.existing.begin() {
+		if err := rv.store.View(ctx, storage.Read{Consistency: storage.Stale}, rv.existing.load); err != nil {
+			return 0, err
+		}
+	}
+
 	began, wait, lost := time.Now(), leader.Idle, map[string]bool{}
 	runs, err := rv.toReview(ctx)
+	read := time.Since(began)
 	for _, k := range runs {
 		rv.task.Try(k.TenantID+"/"+k.RunID, func() error {
 			again, err := rv.reviewRun(ctx, k, lost)
@@ -61,7 +83,7 @@ func (rv *Reviewer) reviewAll(ctx context.Context) (time.Duration, error) {
 			return err
 		})
 	}
-	retry.Wait(ctx, nil, min(4*time.Since(began), time.Second))
+	retry.Wait(ctx, nil, max(restFactor*read, min(restFactor*time.Since(began), time.Second)))
 	return wait, err
 }
 
