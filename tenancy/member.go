@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -53,6 +54,10 @@ func validMember(roles []Role, agentIDs []string) error {
 func MemberAgents(r storage.Reader, tenantID string, now time.Time) ([]string, error) {
 	found := map[string]bool{}
 	err := r.Scan(storage.Prefix(keyPlace(tenantID, "")), func(_ string, raw []byte) bool {
+		if !bytes.Contains(raw, []byte(`"agent_ids":`)) || plainlyExpired(raw, now) {
+			return true
+		}
+
 		var k keyRecord
 		if json.Unmarshal(raw, &k) != nil { // a damaged key authenticates nobody
 			return true
@@ -66,6 +71,15 @@ func MemberAgents(r storage.Reader, tenantID string, now time.Time) ([]string, e
 		return true
 	})
 	return slices.Sorted(maps.Keys(found)), err
+}
+
+// plainlyExpired reports whether a stored key has expired, without decoding it. Expired keys are never removed.
+func plainlyExpired(raw []byte, now time.Time) bool {
+	_, rest, _ := bytes.Cut(raw, []byte(`"expires_at":"`))
+	text, _, found := bytes.Cut(rest, []byte(`"`))
+
+	var expiry time.Time
+	return found && expiry.UnmarshalText(text) == nil && !now.Before(expiry)
 }
 
 // SeesPrincipal reports whether a may learn that a run is this principal's. Tenant members and

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -89,16 +90,20 @@ func GetPeering(r storage.Reader, peeringID string) (Peering, error) {
 
 // ListPeerings lists all peerings with other clusters, revoked ones too, ordered by id.
 func ListPeerings(r storage.Reader) ([]Peering, error) {
-	all, err := list[Peering](r, PeeringKeys, skip)
-	return slices.DeleteFunc(all, func(p Peering) bool { return p.IsLocal() }), err
+	all, _, err := PagePeerings(r, "", math.MaxInt)
+	return all, err
 }
 
 // PagePeerings is like ListPeerings, but returns at most limit peerings whose ids come after after. next is the id of the last one, or ""
 // if there are no others behind it.
 func PagePeerings(r storage.Reader, after string, limit int) (page []Peering, next string, err error) {
 	return tenancy.Page(r, PeeringKeys, after, limit, func(peeringID string, raw []byte) (p Peering, ok bool) {
+		if isLocalRecord(raw) {
+			return p, false
+		}
+
 		ok = jsonkv.Decode(PeeringKeys+peeringID, raw, &p) == nil // otherwise the cache names it in the log
-		return p, ok && !p.IsLocal()
+		return p, ok
 	})
 }
 

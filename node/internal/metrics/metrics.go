@@ -214,11 +214,7 @@ var builtinTools = map[string]bool{"tool.echo": true, "tool.kv.put": true, "tool
 // Run implements loop.Observer.
 func (m *Metrics) Run(a *run.Assignment, status run.Status) {
 	m.runs.WithLabelValues(string(status)).Inc()
-	tenant := m.tenants.of(a.TenantID)
-	for _, known := range finalStatuses {
-		m.tenantRuns.WithLabelValues(tenant, string(known))
-	}
-	m.tenantRuns.WithLabelValues(tenant, string(status)).Inc()
+	m.tenantRun(a.TenantID, status)
 	m.runTime.WithLabelValues(string(status)).Observe(time.Since(a.CreatedAt).Seconds())
 	if domain, _, ok := strings.Cut(a.Origin, "/"); ok && !a.Child && !a.IsCheck() {
 		m.receivedRuns.WithLabelValues(m.organizationOf(domain), string(status)).Inc()
