@@ -230,11 +230,12 @@ release-contract:
 	$(GO) test -count=1 ./tests/stable -update
 
 # All of it takes nearly an hour; ONLY=raft,gossip takes some measures only, ROUNDS=2 makes it shorter.
+# ONLY=aged is not among them; SIZE=N sets the runs that its node stores.
 # BASE=commit compares the agent and gateway workloads with a build of that commit, and BASE=baseline with Preview 6.
 # PEERS=1 compares them with Restate, DBOS, Portkey and LiteLLM, and routing with HAProxy and LiteLLM.
 bench: build
 	$(TEST_BINARY) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
-	$(if $(PEERS),-peers) $(if $(CRANFIELD),-cranfield $(abspath $(CRANFIELD)))
+	$(if $(SIZE),-size $(SIZE)) $(if $(PEERS),-peers) $(if $(CRANFIELD),-cranfield $(abspath $(CRANFIELD)))
 
 # The packages of the product whose tests are randomized or have a long form. The two largest are parts of their own.
 RANDOMIZED = $(filter-out ./tests/%,$(call folders-with,"(pgregory.net/rapid|.*/tests/(seed|form))",*))

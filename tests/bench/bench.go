@@ -17,6 +17,7 @@ type bench struct {
 	seconds  float64
 	watchers int
 	idle     int
+	size     int
 	json     string
 	profile  string
 	only     string
@@ -98,12 +99,19 @@ func (b *bench) measures() []measure {
 	}
 }
 
-// chosen returns the benchmarks selected by -only, or all.
+// onRequest returns the measures that run only if -only names them.
+func (b *bench) onRequest() []measure {
+	return []measure{{"aged", b.aged, false}}
+}
+
+// chosen returns the benchmarks selected by -only, or the default ones.
 func (b *bench) chosen() ([]measure, error) {
 	all := b.measures()
 	if b.only == "" {
 		return all, nil
 	}
+
+	all = append(all, b.onRequest()...)
 	var out []measure
 	for name := range strings.SplitSeq(b.only, ",") {
 		i := slices.IndexFunc(all, func(m measure) bool { return m.name == name })

@@ -103,7 +103,10 @@ func TestBench_Chosen(t *testing.T) {
 	if got := names(&bench{only: "gossip,creates3"}); len(got) != 1 || !strings.Contains(got[0], "creates3") {
 		t.Errorf("an unknown measure: %q", got)
 	}
-	if got := names(&bench{}); len(got) != len((&bench{}).measures()) {
+	if got := names(&bench{only: "aged"}); !slices.Equal(got, []string{"aged"}) {
+		t.Errorf("a measure on request: %q", got)
+	}
+	if got := names(&bench{}); len(got) != len((&bench{}).measures()) || slices.Contains(got, "aged") {
 		t.Errorf("all: %q", got)
 	}
 }

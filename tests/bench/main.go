@@ -56,6 +56,7 @@ func run() error {
 	flag.Float64Var(&b.seconds, "seconds", 3, "seconds of each load")
 	flag.IntVar(&b.watchers, "watchers", 1000, "watchers of the fan-out")
 	flag.IntVar(&b.idle, "idle", 4000, "idle streams to hold")
+	flag.IntVar(&b.size, "size", agedRuns, "stored runs of the measure aged")
 	flag.StringVar(&b.json, "json", "", "also write the figures to this file")
 	flag.StringVar(&b.profile, "profile", "", "write a CPU profile of the node under 64 callers to this file")
 	flag.StringVar(&b.only, "only", "", "take these measures only; docs/benchmarks.md lists them")

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/mem"
 )
 
@@ -23,6 +24,7 @@ type sharedStore struct {
 	*mem.Store
 	commands *storage.Registry
 	meter    costMeter
+	reads    readMeter
 	// appointments counts the leaderships so far.
 	appointments atomic.Int32
 	// acknowledged is the highest index that any member's command has been answered with.
@@ -36,7 +38,8 @@ type sharedStore struct {
 
 func newSharedStore() *sharedStore {
 	commands := node.Commands()
-	s := &sharedStore{Store: mem.New(mem.Options{Registry: commands}), commands: commands, changed: make(chan struct{})}
+	s := &sharedStore{commands: commands, changed: make(chan struct{})}
+	s.Store = mem.New(mem.Options{Registry: commands, Observe: s.reads.observe})
 	s.Watch("", &s.meter)
 	return s
 }
@@ -86,9 +89,11 @@ type storeMember struct {
 	alive context.Context // ends when the process is killed
 	// committed is called between a command's commit and its answer.
 	committed func()
-	duties    []func(context.Context)
-	view      view
-	returned  atomic.Uint64 // the highest index that its commands have been answered with
+	// beforeView, if set, is called before each view, with the name of the leader task that asks.
+	beforeView atomic.Pointer[func(task string)]
+	duties     []func(context.Context)
+	view       view
+	returned   atomic.Uint64 // the highest index that its commands have been answered with
 }
 
 // Do implements storage.Store.
@@ -129,6 +134,9 @@ func raise(v *atomic.Uint64, n uint64) {
 
 // View implements storage.Store.
 func (m *storeMember) View(ctx context.Context, r storage.Read, read func(storage.Snapshot) error) error {
+	if hook := m.beforeView.Load(); hook != nil {
+		(*hook)(leader.NameOf(ctx))
+	}
 	if m.alive.Err() != nil {
 		return storage.Closed()
 	}
