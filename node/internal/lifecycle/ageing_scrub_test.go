@@ -57,17 +57,17 @@ func TestAgeing_ScrubScope(t *testing.T) {
 			}
 			for key := range before {
 				if !after[key] && !inScope(key) {
-					a.t.Errorf("deleting %s: got %s removed outside of %q", tenantID, key, scope)
+					a.t.Errorf("deleting %s: got %s removed outside of %+v", tenantID, key, scope)
 				}
 			}
 			if others := tenancy.TenantKey(customerIDs[1], "runs", "run_1"); inScope(others) || len(after) >= len(before) {
-				a.t.Errorf("deleting %s: got the scope %q and %d of %d keys, want less of both", tenantID, scope, len(after), len(before))
+				a.t.Errorf("deleting %s: got the scope %+v and %d of %d keys, want less of both", tenantID, scope, len(after), len(before))
 			}
 		}
 
 		a.remove(customerIDs[0], true)
 		if scope := a.scrubScope(customerIDs[0]); scope != nil {
-			a.t.Errorf("an erasure: got the scope %q, want all keys", scope)
+			a.t.Errorf("an erasure: got the scope %+v, want all keys", scope)
 		}
 	})
 }
