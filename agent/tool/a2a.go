@@ -79,6 +79,8 @@ type a2aState struct {
 	NoQuestions bool   `json:"no_questions,omitempty"`
 	// Polled identifies the last question as a poll shows it, which differs from Asked if it was kept.
 	Polled string `json:"polled,omitempty"`
+	// Artifact is the ArtifactID of the last question that was in an artifact.
+	Artifact string `json:"artifact,omitempty"`
 	// Lingering says that the response to the last answer still required input, and had no new question.
 	Lingering bool `json:"lingering,omitempty"`
 	// Kept is the last question that a response to a message had, which a poll may lack, or nil.

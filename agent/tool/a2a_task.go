@@ -82,6 +82,8 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 type askedQuestion struct {
 	// id identifies the question, and polledID what the poll has of it.
 	id, polledID string
+	// artifactID is the task's ArtifactID.
+	artifactID string
 	// kept, unless nil, stands in for what the poll lacks.
 	kept *keptQuestion
 	// answered says that the agent has got an answer to the question.
@@ -91,10 +93,10 @@ type askedQuestion struct {
 // questionIn returns the question of a polled task.
 func (s *a2aState) questionIn(task *a2a.Task) askedQuestion {
 	blank := !task.Explained && task.Question() == ""
-	nothingNew := blank || task.StatusID == s.Polled || task.StatusID == s.Asked
+	nothingNew := blank || task.StatusID == s.Polled || task.StatusID == s.Asked || s.repeatsArtifact(task)
 	movedOn := s.Lingering && !nothingNew
 
-	q := askedQuestion{id: task.StatusID, polledID: task.StatusID}
+	q := askedQuestion{id: task.StatusID, polledID: task.StatusID, artifactID: task.ArtifactID}
 	if s.Kept != nil && !task.Explained && !movedOn {
 		q.kept = s.Kept
 		q.id = s.Kept.ID
@@ -106,6 +108,12 @@ func (s *a2aState) questionIn(task *a2a.Task) askedQuestion {
 	return q
 }
 
+// repeatsArtifact reports whether a task has nothing but an artifact whose question has been asked. Its
+// StatusID changes when the agent adds the answer to the history.
+func (s *a2aState) repeatsArtifact(task *a2a.Task) bool {
+	return task.Status.Text == "" && task.ArtifactID != "" && task.ArtifactID == s.Artifact
+}
+
 // ask records that a question is being asked.
 func (s *a2aState) ask(q askedQuestion) {
 	if s.Lingering { // Kept is still the former question
@@ -115,6 +123,7 @@ func (s *a2aState) ask(q askedQuestion) {
 	s.Lingering = false
 	s.Asked = q.id
 	s.Polled = q.polledID
+	s.Artifact = cmp.Or(q.artifactID, s.Artifact)
 }
 
 // keepQuestion stores the question in the response to a message, in place of an earlier one. The earlier
@@ -127,10 +136,11 @@ func (c *a2aCall) keepQuestion(task *a2a.Task) {
 	}
 
 	text, _ := CutText(task.OwnQuestion(), maxAgentQuestion)
-	nothingNew := text == "" || task.StatusID == c.state.Asked
+	nothingNew := text == "" || task.StatusID == c.state.Asked || c.state.repeatsArtifact(task)
 	c.state.Lingering = c.state.Answers > 0 && nothingNew
 	if text != "" && !c.state.Lingering {
 		c.state.Kept = &keptQuestion{ID: task.StatusID, Text: text}
+		c.state.Artifact = cmp.Or(task.ArtifactID, c.state.Artifact)
 	}
 }
 

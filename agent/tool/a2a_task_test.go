@@ -41,6 +41,7 @@ func TestA2A_AnsweredQuestion(t *testing.T) {
 		size     = blank + `,"artifacts":[{"parts":[{"kind":"data","data":{"value":"Size?"}}]}]`
 		remark   = `,"history":[{"messageId":"h1","role":"agent","parts":[{"kind":"text","text":"Let me see."}]}]`
 		history  = `,"history":[{"messageId":"h2","role":"agent","parts":[{"kind":"text","text":"Size?"}]}]`
+		answer   = `,"history":[{"messageId":"h3","role":"user","parts":[{"kind":"text","text":"blue"}]}]`
 		inStatus = `"status":{"state":"input-required",` +
 			`"message":{"messageId":"m","role":"agent","parts":[{"kind":"text","text":"Colour?"}]}}`
 	)
@@ -55,6 +56,7 @@ func TestA2A_AnsweredQuestion(t *testing.T) {
 		"polls have the question":  {[4]string{colour, colour, blank, colour}, "", "Colour?"},
 		"only the responses":       {[4]string{colour, blank, colour, blank}, "", "Colour?"},
 		"an earlier remark":        {[4]string{colour + remark, blank + remark, blank, blank + remark}, "", "Colour?"},
+		"the answer is recorded":   {[4]string{colour + remark, colour + remark, colour + answer, colour + answer}, "", "Colour?"},
 		"a status that disappears": {[4]string{inStatus, inStatus, blank, blank}, "", "Colour?"},
 		"new in the response":      {[4]string{colour, blank, size, blank}, "Size?", "Size?"},
 		"new in a polled artifact": {[4]string{colour, blank, blank, size}, "Size?", "Size?"},

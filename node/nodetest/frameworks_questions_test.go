@@ -92,6 +92,7 @@ func TestFrameworks_Questions(t *testing.T) {
 		},
 		// A yes must not approve a call that was refused, or that nobody has seen.
 		"kagent-two-without-ids": {[]exchange{{order, `"yes"`}, {plainPay, `"no"`}}, `{"data":{"decision_type":"reject"}}`},
+		"kagent-sub-agent":       {[]exchange{{order, `"yes"`}, {plainPay, `"no"`}}, `{"data":{"decision_type":"reject"}}`},
 		"kagent-unusable":        {[]exchange{{"The agent needs more input.", `"yes"`}}, `{"text":"yes"}`},
 		"agentscope-question":    {[]exchange{{"Which colour?", `"blue"`}}, `{"text":"blue"}`},
 		"question-with-thought":  {[]exchange{{"Which colour?", `"blue"`}}, `{"text":"blue"}`},

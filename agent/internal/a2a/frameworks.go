@@ -161,12 +161,21 @@ type adkFunctionCall struct {
 		}
 
 		// Of adk_request_confirmation.
-		OriginalFunctionCall struct {
-			ID, Name string
-			Args     json.RawMessage
+		OriginalFunctionCall confirmedCall
+		ToolConfirmation     struct {
+			Hint string
+			// Payload has the open calls of a sub-agent, if kagent asks on its behalf.
+			Payload struct {
+				Parts []struct{ OriginalFunctionCall confirmedCall } `json:"hitl_parts"`
+			}
 		}
-		ToolConfirmation struct{ Hint string }
 	}
+}
+
+// confirmedCall is the call of a tool that is to be confirmed.
+type confirmedCall struct {
+	ID, Name string
+	Args     json.RawMessage
 }
 
 // adkPrompts returns the prompt of a call that asks a person. Any other open call waits for a tool of
@@ -178,12 +187,10 @@ func adkPrompts(data []byte, ofKagent bool) Prompts {
 	args := &call.Args
 	p := Prompt{Kind: adkConfirmation, ID: call.ID, Name: call.Name}
 	switch {
+	case call.Name == "adk_request_confirmation" && ofKagent:
+		return kagentPrompts(&call)
 	case call.Name == "adk_request_confirmation":
 		p.Text = adkConfirmationText(args.OriginalFunctionCall.Name, args.ToolConfirmation.Hint, args.OriginalFunctionCall.Args)
-		if ofKagent {
-			p.Kind = kagentConfirmation
-			p.CallID = args.OriginalFunctionCall.ID
-		}
 	case call.Name != "adk_request_input":
 		return nil
 	case args.ResponseSchema.Title == "ToolConfirmation":
@@ -193,6 +200,25 @@ func adkPrompts(data []byte, ofKagent bool) Prompts {
 		p.Text = args.Message
 	}
 	return Prompts{p}
+}
+
+// kagentPrompts returns a prompt for the call that kagent wants confirmed, or for each call of a
+// sub-agent. Those get no CallID, so that no batch is sent: kagent passes a batch on to the sub-agent,
+// which approves whatever it doesn't find there.
+func kagentPrompts(call *adkFunctionCall) (prompts Prompts) {
+	confirmation := &call.Args.ToolConfirmation
+	for _, part := range confirmation.Payload.Parts {
+		inner := part.OriginalFunctionCall
+		text := adkConfirmationText(inner.Name, "", inner.Args)
+		prompts = append(prompts, Prompt{Kind: kagentConfirmation, ID: call.ID, Name: call.Name, Text: text})
+	}
+	if len(prompts) > 0 {
+		return prompts
+	}
+
+	own := call.Args.OriginalFunctionCall
+	text := adkConfirmationText(own.Name, confirmation.Hint, own.Args)
+	return Prompts{{Kind: kagentConfirmation, ID: call.ID, Name: call.Name, CallID: own.ID, Text: text}}
 }
 
 // adkConfirmationText asks whether a tool may run. The arguments come last, where a long question is cut.

@@ -33,6 +33,7 @@ func (o *Options) readQuestion(t *Task, from *sdk.Task) {
 		parts = withoutWork(parts, false)
 	}
 	if t.ArtifactQuestion = interruptText(o.contentOf(parts).Data); t.ArtifactQuestion != "" {
+		t.ArtifactID = digest(string(last.ID), t.ArtifactQuestion)
 		t.StatusID = digest(t.StatusID, string(last.ID), t.ArtifactQuestion)
 	}
 }

@@ -40,6 +40,8 @@ type Task struct {
 	// ArtifactQuestion is the data of the last artifact in words, if the task requires input and
 	// isn't Explained.
 	ArtifactQuestion string
+	// ArtifactID identifies ArtifactQuestion, whatever the history has. It is "" without one.
+	ArtifactID string
 	// Prompts are the questions in Status that take only a reply that names them.
 	Prompts Prompts
 	// Crashed says that the task has failed with an exception, or without an explanation.
