@@ -14,10 +14,15 @@ import (
 //
 // Requirements: B1.
 func TestChatStream_errorFrames(t *testing.T) {
+	getsSecondFrame := map[string]bool{
+		"spring-ai": true, "ReactorNetty/1.2.0": true, "nodeless": true, "": true,
+		"ai-sdk/provider-utils/3.0.9": false, "node": false, "Mozilla/5.0 (X11; Linux x86_64)": false,
+	}
+
 	both(t, func(t *testing.T, w *world, client *http.Client) {
 		key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
 		for _, text := range []string{"/cut 20", `/wait 20s\n/error timeout`} {
-			for userAgent, repeats := range map[string]bool{"spring-ai": true, "ai/5.0.0 ai-sdk/provider-utils/3.0.0": false} {
+			for userAgent, repeats := range getsSecondFrame {
 				body := `{"model":"tier:fast","stream":true,"messages":[{"role":"user","content":"` + text + `"}]}`
 				r, err := http.NewRequestWithContext(t.Context(), "POST", "/v1/chat/completions", strings.NewReader(body))
 				w.must(err)

@@ -308,10 +308,22 @@ func (*Chat) Failed(f api.Failure, a api.AnswerInfo) []byte {
 	}{CorrelationID: a.CorrelationID, Error: f}
 
 	first := event(rawjson.MustMarshal(frame))
-	if strings.Contains(a.UserAgent, "ai-sdk") {
+	if mayBeAISDK(a.UserAgent) {
 		return first
 	}
 
 	frame.Choices = []pieceChoice{{FinishReason: new("error")}}
 	return append(first, event(rawjson.MustMarshal(frame))...)
+}
+
+// mayBeAISDK reports whether a User-Agent may be that of the AI SDK. Its older versions don't name
+// themselves, and browsers don't let it, so the JavaScript runtimes count too.
+func mayBeAISDK(userAgent string) bool {
+	product, _, _ := strings.Cut(userAgent, "/")
+
+	switch product {
+	case "Mozilla", "node", "undici", "Bun", "Deno":
+		return true
+	}
+	return strings.Contains(userAgent, "ai-sdk")
 }
