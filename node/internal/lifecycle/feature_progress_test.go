@@ -96,9 +96,20 @@ func addQuietTenant(w *world, o *org) {
 	w.must(err)
 }
 
+// quietRunTime returns how long a quiet run takes if nothing else happens.
+func quietRunTime(w *world) time.Duration {
+	if !w.plan.has("lag") {
+		return quietDuration
+	}
+
+	// In each of the run's two attempts, a follower has to see that the run is queued, that it has
+	// the lease, and that the first step is stored.
+	return quietDuration + 6*maxApplyLag
+}
+
 func checkProgress(w *world) {
 	for _, r := range w.unfinished() {
-		if r.tenantID == quietTenantID && w.late(r.created.time.Add(quietDuration), allowedDelay) {
+		if r.tenantID == quietTenantID && w.late(r.created.time.Add(quietRunTime(w)), allowedDelay) {
 			w.violate(progress, "%v has taken %v", r, time.Since(r.created.time))
 		}
 	}
