@@ -17,21 +17,45 @@ import (
 // keyKept is how long an idempotency key means the run that it created, at least. The run is kept as long.
 const keyKept = 24 * time.Hour
 
-// examine describes a run whose period is over, or returns nil if something keeps it. held says that
-// this is the archive.
-func (s *expirySearch) examine(r storage.Reader, st *state.State, entry string) (one *service.ExpiredRun, held bool, err error) {
+// keeper says what keeps a run past its period.
+type keeper int
+
+const (
+	keptByOther keeper = iota
+	keptByArchive
+	keptByKey
+)
+
+// examine describes a run whose period is over, or returns nil and what keeps it.
+func (s *expirySearch) examine(r storage.Reader, st *state.State, entry string) (one *service.ExpiredRun, by keeper, err error) {
 	if !st.Settled() || !s.periods.over(st, s.nowMS) {
-		return nil, false, nil
+		return nil, keptByOther, nil
 	}
 	if keep, err := archiveKeeps(r, s.backfill, st, s.unverified); keep || err != nil {
-		return nil, true, err
+		return nil, keptByArchive, err
 	}
 
 	one, err = s.describeUnneeded(r, st, entry)
-	return one, false, err
+	if one == nil {
+		return nil, keptByOther, err
+	}
+
+	keep, err := s.keyKeeps(r, st, one)
+	if err != nil {
+		return nil, keptByOther, err
+	}
+	if keep {
+		return nil, keptByKey, nil
+	}
+
+	if keep, err := s.replaysKeep(r, st); keep || err != nil {
+		return nil, keptByOther, err
+	}
+	return one, keptByOther, nil
 }
 
-// describeUnneeded describes an expired run, or returns nil if this cluster still needs it.
+// describeUnneeded begins to describe an expired run, or returns nil if another run, a ledger or the run's
+// origin still needs it.
 func (s *expirySearch) describeUnneeded(r storage.Reader, st *state.State, entry string) (*service.ExpiredRun, error) {
 	if due, err := st.AwaitsLine(r); due || err != nil {
 		return nil, err
@@ -59,12 +83,6 @@ func (s *expirySearch) describeUnneeded(r storage.Reader, st *state.State, entry
 			return nil, nil
 		}
 		one.Known, one.Note = note.Key(&in.Origin, st.RunID), known
-	}
-	if keep, err := s.keyKeeps(r, st, one); keep || err != nil {
-		return nil, err
-	}
-	if keep, err := s.replaysKeep(r, st); keep || err != nil {
-		return nil, err
 	}
 	return one, nil
 }

@@ -98,8 +98,8 @@ func (r *Service) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 		return err
 	}
 
-	if err := r.deletePages(ctx, s); err != nil { // the walks may have passed runs that are still there
-		r.searches[s.tenantID] = newSearch(s.tenantID)
+	if err := r.deletePages(ctx, s); err != nil {
+		s.retryPage()
 		return err
 	}
 	if len(s.fresh)+len(s.recheck) > 0 {
@@ -220,6 +220,7 @@ func (r *Service) endRound(ctx context.Context, s *expirySearch) error {
 
 // deletePage deletes the next expired runs of a walk. One that can't be deleted counts as kept.
 func (r *Service) deletePage(ctx context.Context, s *expirySearch, w *walk, again bool) (done bool, err error) {
+	s.replays, s.found = nil, nil
 	s.unverified = r.archiveUnverified() // before the snapshot, which then has any restart of the backfill
 	err = r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) (err error) {
 		done, err = s.look(v, w, again)
@@ -229,19 +230,17 @@ func (r *Service) deletePage(ctx context.Context, s *expirySearch, w *walk, agai
 		return false, err
 	}
 
-	replays, found := s.replays, s.found
-	s.replays, s.found = nil, nil
-	if err := r.expire(ctx, s, replays, true); err != nil {
+	if err := r.expire(ctx, s, s.replays, true); err != nil {
 		return false, err
 	}
 
 	before := s.deleted
-	if err := r.expire(ctx, s, found, false); err != nil {
+	if err := r.expire(ctx, s, s.found, false); err != nil {
 		return false, err
 	}
-	if s.deleted-before < len(found) { // the next look at the kept runs shows which are left
-		for i := range found {
-			s.kept.add(found[i].Entry)
+	if s.deleted-before < len(s.found) { // the next look at the kept runs shows which are left
+		for i := range s.found {
+			s.kept.add(s.found[i].Entry)
 		}
 	}
 	return done, nil
@@ -253,6 +252,6 @@ func (r *Service) expire(ctx context.Context, s *expirySearch, runs []service.Ex
 		s.deleted += n
 		return err
 	})
-	s.failed = cmp.Or(s.failed, err, out.Err())
+	s.failed = cmp.Or(s.failed, out.Err())
 	return err
 }

@@ -14,7 +14,8 @@ import (
 )
 
 // expirySearch finds the runs of one tenant that can be deleted, in rounds. Each run with a period
-// belongs to one walk. A run that its walk has passed has not ended, or is in ending or in kept.
+// belongs to one walk. A run that its walk has passed has not ended, is in ending or in
+// kept, or is among that walk's keyed runs.
 type expirySearch struct {
 	tenantID string
 	periods  periods
@@ -61,6 +62,8 @@ type walk struct {
 	list             []string
 	// row counts the deleted runs at the end of what was examined.
 	row int
+	// keyed is used only by the members of expirySearch.walks.
+	keyed keyedRuns
 }
 
 // wideGap is how many deleted neighbours are worth a command that lets the engine drop their files.
@@ -130,7 +133,19 @@ func (s *expirySearch) beginRound(now time.Time, ends *lateEnds) {
 		w := s.walks[agentID]
 		w.to = state.SortableMS(s.nowMS - s.periods.of(agentID))
 		s.fresh = append(s.fresh, w)
+		if keyed := w.keyed.due(s.nowMS); keyed != nil {
+			s.fresh = append(s.fresh, keyed)
+		}
 	}
+}
+
+// retryPage ends the round after an error. The next round begins with the runs that this page has
+// found, and its walks continue where they are.
+func (s *expirySearch) retryPage() {
+	for i := range s.found {
+		s.ending[s.found[i].Entry] = 0
+	}
+	s.fresh = nil
 }
 
 // beginRecheck plans to examine the kept runs again.
@@ -198,6 +213,7 @@ func (s *expirySearch) look(r storage.Reader, w *walk, again bool) (done bool, e
 		examined++
 		one, err := s.classify(r, w, entry)
 		if err != nil {
+			s.kept.add(entry) // so that it doesn't hold up the others
 			return false, err
 		}
 		if one == nil {
@@ -210,12 +226,13 @@ func (s *expirySearch) look(r storage.Reader, w *walk, again bool) (done bool, e
 		s.countInRow(w, one)
 	}
 
-	stayed := s.kept.count - keptBefore
 	if again {
-		stayed = examined - len(s.found)
+		stayed := examined - len(s.found)
+		cost := &s.kept.rechecked
+		cost.kept += s.kept.count - keptBefore
+		cost.examined += stayed
+		cost.took += time.Since(began) * time.Duration(stayed) / time.Duration(examined)
 	}
-	s.kept.examined += stayed
-	s.kept.took += time.Since(began) * time.Duration(stayed) / time.Duration(examined)
 	return examined == len(entries) && examined < onePage, nil
 }
 
@@ -253,14 +270,18 @@ func (s *expirySearch) classify(r storage.Reader, from *walk, entry string) (*se
 		return nil, nil
 	}
 
-	one, held, err := s.examine(r, st, entry)
+	one, by, err := s.examine(r, st, entry)
 	if err != nil && !state.Unreadable(err) {
 		return nil, err
 	}
 	if err == nil && one != nil {
 		return one, nil
 	}
-	if s.kept.add(entry) && held {
+	if by == keptByKey {
+		own.keyed.add(own, entry)
+		return nil, nil
+	}
+	if s.kept.add(entry) && by == keptByArchive {
 		s.hold()
 	}
 	return nil, nil

@@ -74,8 +74,25 @@ func (a *aged) setPeriod(tenantID string, period time.Duration) {
 
 // run creates a run, and lets it go as far as it can at once.
 func (a *aged) run(c *client.Client, agentID, program string) (runID string) {
+	return a.runIn(c, agentID, program, nil)
+}
+
+// runWithKey creates a run that its idempotency key keeps for a day.
+func (a *aged) runWithKey(c *client.Client, agentID string) {
+	a.plan.unkeyed = false
+	defer func() { a.plan.unkeyed = true }()
+	a.run(c, agentID, "/say done")
+}
+
+// converse adds a run to the tenant's one conversation.
+func (a *aged) converse(c *client.Client, program string) {
+	a.runIn(c, plainAgent, program, &client.Conversation{ID: "cnv_endless"})
+}
+
+func (a *aged) runIn(c *client.Client, agentID, program string, conversation *client.Conversation) (runID string) {
 	created, err := c.CreateRun(a.ctx(), agentID, client.RunCreate{
 		Input: client.Text{Type: "text", Text: program}, Options: &client.RunOptions{MaxWaitMS: (20 * 24 * time.Hour).Milliseconds()},
+		Conversation: conversation,
 	})
 	a.must(err)
 	a.wait(200 * time.Millisecond)

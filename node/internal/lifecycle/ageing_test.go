@@ -22,6 +22,11 @@ const (
 	eventWindow = 20 * time.Second
 	// idleWindow includes the passes that tasks make once an hour.
 	idleWindow = time.Hour
+
+	// keptPeriod gives its tenant keptRechecks turns in idleWindow, and none in an eventWindow.
+	keptPeriod, keptRechecks = 10 * time.Minute, 60
+	// keysOfKeptRun is how many keys it takes to see that a conversation keeps a run.
+	keysOfKeptRun = 4
 )
 
 // ageingEvent is something that wakes tasks. prepare, if set, is not measured.
@@ -45,7 +50,7 @@ const (
 	newLeader  = "the leader changes"
 )
 
-// allowedGrowth lists all exceptions. A task that isn't listed must not grow.
+// allowedGrowth lists all exceptions. A task that isn't listed must not grow, and those for one event add up.
 var allowedGrowth = []growth{
 	{
 		"run_retention",
@@ -56,9 +61,16 @@ var allowedGrowth = []growth{
 	},
 	{
 		"run_retention",
+		[]string{nothingDue},
+		keptRechecks * keysOfKeptRun,
+		"Nothing says when a conversation or a relative stops keeping a run, so such runs are examined again.",
+		"A 200th, and at most once in a turn: 60 times an hour with a period of ten minutes.",
+	},
+	{
+		"run_retention",
 		[]string{newLeader},
-		13,
-		"How far the runs have been examined is only in the leader's memory.",
+		19,
+		"How far the runs have been examined, and which are kept, is only in the leader's memory.",
 		"Once in a leadership, in turns of ten pages.",
 	},
 	{
@@ -111,14 +123,20 @@ func TestAgeing(t *testing.T) {
 			}
 
 			perUnit := (many.keys - few.keys) / (9 * size)
-			i := slices.IndexFunc(allowedGrowth, func(g growth) bool { return g.task == task && slices.Contains(g.events, event) })
-			needed[i] = true
+			allowed := 0
+			for i, g := range allowedGrowth {
+				if g.task == task && slices.Contains(g.events, event) {
+					needed[i] = true
+					allowed += g.perUnit
+				}
+			}
+
 			switch {
-			case i < 0:
+			case allowed == 0:
 				t.Errorf("%s, when %s: got %+v reads in the larger store (%d keys per unit), want about %+v",
 					task, event, many, perUnit, few)
-			case perUnit > allowedGrowth[i].perUnit:
-				t.Errorf("%s, when %s: got %d more keys per unit, want at most %d", task, event, perUnit, allowedGrowth[i].perUnit)
+			case perUnit > allowed:
+				t.Errorf("%s, when %s: got %d more keys per unit, want at most %d", task, event, perUnit, allowed)
 			}
 		}
 	}
@@ -174,7 +192,13 @@ func (a *aged) fill(size int) {
 	a.putAgent(mixed, plainAgent, 0)
 	a.setPeriod("tnt_mixed", time.Minute)
 
+	// This tenant's conversation goes on, which keeps its runs past their period.
+	talking := a.addTenant("tnt_talking")
+	a.putAgent(talking, plainAgent, keptPeriod)
+
 	for range size {
+		a.converse(talking, "/say done")
+		a.runWithKey(a.admin, minuteAgent)
 		a.run(a.admin, plainAgent, "/say done")
 		a.run(a.admin, yearAgent, "/say done")
 		a.run(mixed, yearAgent, "/say done")
@@ -198,6 +222,7 @@ func (a *aged) fill(size int) {
 		_, err = a.admin.PutSchedule(a.ctx(), a.newID("sch"), yearlySchedule())
 		a.must(err)
 	}
+	a.converse(talking, askForever)
 
 	// The results of commands expire, and both stores reach the same time of the day.
 	a.wait(time.Until(time.Now().Truncate(time.Hour).Add(25 * time.Minute)))
