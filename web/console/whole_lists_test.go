@@ -47,3 +47,21 @@ func TestPages_FollowCursors(t *testing.T) {
 		}
 	}
 }
+
+// A peer's page may say that no run has failed only if it has seen the end of the list.
+func TestPartner_FailuresFollowCursors(t *testing.T) {
+	const failed = `{"run_id":"run_late","agent_id":"agt_x","status":"failed","error":{"code":"internal","message":"It broke."}}`
+	for runs, want := range map[string]string{
+		`{"runs":[` + failed + `],"next_cursor":null}`: "It broke.",
+		`{"runs":[],"next_cursor":null}`:               "None of the latest runs has failed.",
+		`{"runs":[],"next_cursor":"endless"}`:          "Older runs were not searched.",
+	} {
+		api := of(map[string]string{
+			"GET /v1/federation/offers": `{"offers":[],"next_cursor":null}`,
+			"GET /v1/federation/peers":  peers(peer("stk_1", "globex", "")),
+		})
+		b, base := signedIn(t, latePages{api, map[string]string{"/v1/runs": "runs"}})
+		api.fixed["GET /v1/runs"] = runs
+		contains(t, section(b.page(base+"/partners/globex"), "failures"), want)
+	}
+}

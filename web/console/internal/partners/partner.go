@@ -18,6 +18,7 @@ import (
 
 const (
 	shownFailures = 5
+	failurePages  = 20 // that are searched at most
 	maxReceipts   = 200
 	trendDays     = 30
 	// catalogTime is how long the page waits for a partner to describe its offers.
@@ -37,6 +38,8 @@ type partnerView struct {
 	Statements           []client.Statement
 	Failures             []failure
 	Trends               *trends.View
+	// Unsearched says that the search for failures has ended before the oldest run.
+	Unsearched bool
 	// Targets are those of the tenant's routes that lead to the partner.
 	Targets *targets.Table
 	// Warnings are those of the peerings.
@@ -221,13 +224,7 @@ func (v *partnerView) show(q *ui.Request, peerings []string) error {
 			v.Trends = view
 		}
 
-		page, err := q.API.Runs(client.RunFilter{Status: "failed", Partner: v.Buyer}).Page(ctx, "", shownFailures)
-		v.ok("the runs", err)
-		for _, r := range ui.Items(page, err) {
-			if r.Error != nil && r.AgentID != run.CheckAgent {
-				v.Failures = append(v.Failures, failure{r.ID, agentName(r.AgentID), r.Error.Message, r.CreatedAt})
-			}
-		}
+		v.ok("the runs", v.readFailures(q, agentName))
 	}
 	if q.Operator() {
 		slices.Sort(peerings)
@@ -245,6 +242,31 @@ func (v *partnerView) show(q *ui.Request, peerings []string) error {
 	slices.SortFunc(v.Failures, func(a, b failure) int { return b.At.Compare(a.At) })
 	v.Failures = v.Failures[:min(len(v.Failures), shownFailures)]
 	return q.Show(ui.Page{Template: "partner.html", Title: v.Title, View: v})
+}
+
+// readFailures reads the newest failed runs. A page of them can be empty although others follow.
+func (v *partnerView) readFailures(q *ui.Request, agentName func(string) string) error {
+	failed := q.API.Runs(client.RunFilter{Status: "failed", Partner: v.Buyer})
+	cursor := ""
+	for range failurePages {
+		page, err := failed.Page(q.Context(), cursor, shownFailures)
+		if err != nil {
+			return err
+		}
+
+		for _, r := range page.Items {
+			if r.Error != nil && r.AgentID != run.CheckAgent {
+				v.Failures = append(v.Failures, failure{r.ID, agentName(r.AgentID), r.Error.Message, r.CreatedAt})
+			}
+		}
+		cursor = page.Next
+		if cursor == "" || len(v.Failures) >= shownFailures {
+			return nil
+		}
+	}
+
+	v.Unsearched = true
+	return nil
 }
 
 // readLedgers reads what only operators may: budgets, statements, and the receipts of other tenants.
