@@ -9,12 +9,16 @@ import (
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 // ownTenants is how many tenants have time series of their own: the first by id, which are the same on every node. All others share the
 // label "other", so the number of series is bounded.
 const ownTenants = 50
+
+// ownLifetime is how long it takes until the first tenants are listed again.
+const ownLifetime = time.Minute
 
 // tenantLabels says which label a tenant has.
 type tenantLabels struct {
@@ -30,7 +34,7 @@ type tenantLabels struct {
 // for a series, which could otherwise outlast the label.
 func (m *Metrics) labelOf(tenantID string) string {
 	l := &m.tenants
-	outdated := len(l.own) < ownTenants || time.Since(l.at) > time.Minute
+	outdated := len(l.own) < ownTenants || time.Since(l.at) > ownLifetime
 	if !l.own[tenantID] && l.list != nil && outdated {
 		if first, err := l.list(ownTenants); err == nil {
 			m.replaceOwn(first)
@@ -41,6 +45,39 @@ func (m *Metrics) labelOf(tenantID string) string {
 		return tenantID
 	}
 	return other
+}
+
+// renewOwn lists the first tenants again if that is due.
+func (m *Metrics) renewOwn() {
+	l := &m.tenants
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if len(l.own) == 0 || time.Since(l.at) <= ownLifetime {
+		return
+	}
+	if first, err := l.list(ownTenants); err == nil {
+		m.replaceOwn(first)
+	}
+}
+
+// renewingCounter renews the first tenants before a scrape, so that an idle node deletes series too.
+type renewingCounter struct {
+	*prometheus.CounterVec
+	renew func()
+}
+
+// Collect implements prometheus.Collector.
+func (c renewingCounter) Collect(series chan<- prometheus.Metric) {
+	c.renew()
+	c.CounterVec.Collect(series)
+}
+
+// tenantCounter registers a counter that has the label tenant.
+func (m *Metrics) tenantCounter(name, help string, labels ...string) *prometheus.CounterVec {
+	c := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: metric.Namespace, Name: name, Help: help}, labels)
+	m.Registry.MustRegister(renewingCounter{c, m.renewOwn})
+	return c
 }
 
 // replaceOwn gives labels to the first tenants, and deletes the series of those that have lost theirs.

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
@@ -26,6 +28,33 @@ func TestTenants_SeriesAreDeleted(t *testing.T) {
 		}
 	}
 
+	want := []string{"other", "tnt_179", "tnt_stays"}
+	if got := namedTenants(t, m); !slices.Equal(got, want) {
+		t.Errorf("got the tenants %v, want %v", got, want)
+	}
+}
+
+// A deleted tenant's series must also go on a node where no run ends.
+func TestTenants_SeriesAreDeletedWhileIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := metrics.New("", "", func(string) string { return "" })
+		present := []tenancy.Tenant{{ID: "tnt_a"}, {ID: "tnt_deleted"}}
+		m.LabelTenants(func(int) ([]tenancy.Tenant, error) { return present, nil })
+		for _, tenant := range present {
+			m.Run(&run.Assignment{Lease: run.Lease{TenantID: tenant.ID}}, run.Completed)
+			m.ToolCall(tenant.ID, &payload.ToolCallCompleted{ToolID: "tool.own"})
+		}
+
+		present = present[:1]
+		<-time.After(time.Minute + time.Second)
+		if got, want := namedTenants(t, m), []string{"other", "tnt_a"}; !slices.Equal(got, want) {
+			t.Errorf("got the tenants %v, want %v", got, want)
+		}
+	})
+}
+
+// namedTenants returns the values of the label tenant in a scrape.
+func namedTenants(t *testing.T, m *metrics.Metrics) []string {
 	families, err := m.Registry.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -41,8 +70,5 @@ func TestTenants_SeriesAreDeleted(t *testing.T) {
 		}
 	}
 
-	want := []string{"other", "tnt_179", "tnt_stays"}
-	if got := slices.Sorted(maps.Keys(named)); !slices.Equal(got, want) {
-		t.Errorf("got the tenants %v, want %v", got, want)
-	}
+	return slices.Sorted(maps.Keys(named))
 }
