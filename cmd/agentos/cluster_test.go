@@ -53,3 +53,30 @@ func TestClusterStatus_problem(t *testing.T) {
 		t.Errorf("got the exit code %d and\n%s\nwant 0 and %q", code, out.String(), want)
 	}
 }
+
+// Join secrets on a later page must be listed, and a removal must warn of them.
+func TestClusterSecrets_allPages(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case !strings.HasSuffix(r.URL.Path, "/join-secrets"):
+			_, _ = io.WriteString(w, `{"cluster": {"leader": "stk_a", "members": [{"stack_id": "stk_a"}]}}`)
+		case r.URL.Query().Get("cursor") == "":
+			_, _ = io.WriteString(w, `{"join_secrets": [{"secret_id": "jsc_first", "nodes": ["stk_b"]}], "next_cursor": "x"}`)
+		default:
+			_, _ = io.WriteString(w, `{"join_secrets": [{"secret_id": "jsc_late", "nodes": ["stk_b"]}], "next_cursor": null}`)
+		}
+	}))
+	defer node.Close()
+
+	for _, command := range []string{"cluster secret list", "cluster secret list --output json", "cluster remove stk_b --yes-really"} {
+		a := testApp()
+		var out strings.Builder
+		a.Out, a.Err = &out, &out
+		code := a.Run(t.Context(), append(strings.Fields(command), "--api-url", node.URL, "--key-file", someKey(t)))
+
+		both := strings.Contains(out.String(), "jsc_first") && strings.Contains(out.String(), "jsc_late")
+		if code != cli.ExitOK || !both {
+			t.Errorf("%s: got the exit code %d and\n%s\nwant 0 and both secrets", command, code, out.String())
+		}
+	}
+}
