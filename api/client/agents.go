@@ -86,7 +86,7 @@ func (c *Client) RevertAgent(ctx context.Context, agentID string, revision int64
 	return change[Agent](ctx, c, http.MethodPost, "agent", "/v1/agents/{agent_id}:revert", map[string]any{"revert": map[string]any{"revision": revision}}, agentID)
 }
 
-// DeleteAgent removes an agent; its runs are kept.
+// DeleteAgent removes an agent; its runs then follow the tenant's retention period.
 func (c *Client) DeleteAgent(ctx context.Context, agentID string) error {
 	return c.remove(ctx, "/v1/agents/{agent_id}", agentID)
 }

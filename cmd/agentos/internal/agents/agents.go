@@ -54,7 +54,12 @@ are rejected.`,
 		replay.Command(a),
 		agentRevisionsCommand(a),
 		agentRevertCommand(a, agents),
-		agents.Delete(a, &cobra.Command{Use: "delete AGENT", Short: "Delete an agent; its runs are kept", Example: "  agentos agents delete agt_mine"}, (*client.Client).DeleteAgent),
+		agents.Delete(a, &cobra.Command{
+			Use: "delete AGENT", Short: "Delete an agent; its runs follow the tenant's retention period",
+			Long: `Delete an agent. Its runs are then kept for the tenant's retention period, or for ever if there is none.
+If the agent had a longer period of its own, runs that are past the tenant's period are deleted at once.`,
+			Example: "  agentos agents delete agt_mine",
+		}, (*client.Client).DeleteAgent),
 	)
 }
 
