@@ -134,16 +134,23 @@ func (c *call) testBackend() error {
 		return err
 	}
 
+	tested := body.Model
+	gateway, exchanges := c.s.o.Models.(exchanger)
+	automatic := exchanges && body.Model == ""
+	if automatic {
+		tested = gateway.Successor(c.ctx(), name)
+	}
+
 	var successor string // of an automatic model that the test finds retired
 	probe := func(ctx context.Context, modelName string) error {
 		err := c.s.o.Models.Probe(ctx, caller, name, modelName)
-		if gateway, ok := c.s.o.Models.(exchanger); ok && err != nil && body.Model == "" {
+		if automatic && err != nil {
 			successor, err = gateway.Exchange(ctx, name, modelName, err)
 		}
 		return err
 	}
 
-	done, err := c.s.o.Backends.Test(c.ctx(), name, body.Model, probe)
+	done, err := c.s.o.Backends.Test(c.ctx(), name, tested, probe)
 	if err == nil && successor != "" {
 		done, err = c.s.o.Backends.Test(c.ctx(), name, successor, probe)
 	}
@@ -159,6 +166,7 @@ func (c *call) testBackend() error {
 // exchanger is a gateway that exchanges retired automatic models.
 type exchanger interface {
 	Exchange(ctx context.Context, backend, name string, failure error) (successor string, err error)
+	Successor(ctx context.Context, backend string) string
 }
 
 // testCaller returns whose runs a test of a backend stands for: those of the request's tenant, unless

@@ -44,6 +44,7 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 		for again := true; again; again = !t.spent() && c.lighten(&m, err) {
 			t, err = c.attemptReduced(ctx, callCtx, &m, sink, len(rest) > 0)
 		}
+		reported := err // what the backend has said decides what the attempt costs
 		if err != nil && !t.spent() {
 			err = c.exchangeRetired(callCtx, m.Info, err)
 		}
@@ -59,7 +60,7 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 			err = c.finish(t, &m, result, err)
 			break
 		}
-		c.chargeLost(t, &m, result, err)
+		c.chargeLost(t, &m, result, reported)
 		result.Route.Attempts = append(result.Route.Attempts, Attempt{Backend: m.Backend, Model: m.Model, Code: string(fault.CodeOf(err))})
 	}
 	c.g.passed(c.caller, result.PolicyOutcome)

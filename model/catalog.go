@@ -33,6 +33,8 @@ type catalog struct {
 	ttl       time.Duration
 	now       func() time.Time
 	log       *zap.Logger
+	// affordable is Gateway.affordable.
+	affordable func(m, former Info) bool
 
 	shown   atomic.Pointer[listing]
 	mu      sync.Mutex // guards all modelLists, and changes of shown
@@ -94,6 +96,7 @@ func (c *catalog) current() *listing {
 		return last
 	}
 	next := gather(c.fixed, c.connected(), last)
+	next.affordable = c.affordable
 	expired := c.now().After(next.until)
 	if expired {
 		next.until = c.now().Add(c.ttl)

@@ -38,21 +38,64 @@ type exchange struct {
 	listed    []Info // the backend's models at that time
 }
 
-// apply returns a backend's models with the successor as the first chat model. The exchange is over if
-// the successor is gone, or if a model that the backend has added since is the first, as at Ollama.
-func (x exchange) apply(models []Info) []Info {
-	i := slices.IndexFunc(models, func(m Info) bool { return m.Model == x.successor })
-	if x.successor == "" || i < 0 {
-		return models
+// holds reports whether an exchange is still in force. It is over if the successor is gone, or if a model
+// that the backend has added since is the first, as at Ollama.
+func (x exchange) holds(models []Info) bool {
+	if x.successor == "" || indexOfModel(models, x.successor) < 0 {
+		return false
 	}
+	return indexOfModel(x.listed, models[0].Model) >= 0
+}
 
-	if !slices.ContainsFunc(x.listed, func(m Info) bool { return m.Model == models[0].Model }) {
-		return models
-	}
-
+// apply returns a backend's models with the successor, which they must have, as the first chat model.
+// latest is the backend's latest inquiry, or nil.
+func (x exchange) apply(models []Info, latest *inquiry) []Info {
+	i := indexOfModel(models, x.successor)
 	successor := models[i]
-	successor.Replaces = x.original.ID
+
+	retiredToo := latest != nil && latest.retired && latest.model == x.successor
+	if !retiredToo {
+		successor.Replaces = x.original.ID
+	}
 	return slices.Concat([]Info{successor}, models[:i], models[i+1:])
+}
+
+func indexOfModel(models []Info, name string) int {
+	return slices.IndexFunc(models, func(m Info) bool { return m.Model == name })
+}
+
+// exchangeOf returns the exchange that is in force at a backend with these models, or the zero one.
+//
+// A model that has left the list needs no probe. It gets the successor that an inquiry would try first,
+// so that a restart doesn't undo the limit on the price. If there is none, the best model serves at any price.
+func (l *listing) exchangeOf(e *entry, models []Info) exchange {
+	if e.list.exchange.holds(models) {
+		return e.list.exchange
+	}
+	if e.Successors == nil || !e.list.known {
+		return exchange{}
+	}
+
+	backend := e.Provider.Name()
+	name := e.Delisted(e.list.models)
+	original := Info{ID: backend + "/" + name, Backend: backend, Model: name}
+	if name == "" || !l.affordable(original, original) { // without a price, there is nothing to compare
+		return exchange{}
+	}
+
+	candidates, _ := e.Successors(e.list.models, name)
+	candidates = slices.DeleteFunc(candidates, l.reserves)
+	if len(candidates) == 0 {
+		return exchange{}
+	}
+
+	i := slices.IndexFunc(candidates, func(m Info) bool { return l.affordable(m, original) })
+	return exchange{original: original, successor: candidates[max(i, 0)].Model}
+}
+
+// Successor returns the model that serves a backend's automatic tiers in place of a retired one, or "".
+func (g *Gateway) Successor(ctx context.Context, backend string) string {
+	return g.catalog.list(ctx, []string{backend}).exchanges[backend].successor
 }
 
 // inquiry finds out whether a model is retired, and exchanges it. All calls that the model fails share one.
@@ -64,6 +107,7 @@ type inquiry struct {
 	ended     time.Time
 	retired   bool
 	successor string
+	undecided bool // a probe has failed in a way that may pass
 }
 
 // lacksModel reports whether a backend has answered that it doesn't have the model.
@@ -78,13 +122,27 @@ func (g *Gateway) Exchange(ctx context.Context, backend, name string, failure er
 		return "", failure
 	}
 
-	q := g.inquiryOf(e, name, lacksModel(failure))
-	if q == nil || await(ctx, []chan struct{}{q.done}) != nil || !q.retired {
+	reported := lacksModel(failure)
+	if x := g.catalog.current().exchanges[backend]; reported && x.original.Model == name {
+		return x.successor, failure // the call was routed before the exchange
+	}
+
+	q, earlier := g.inquiryOf(e, name, reported)
+	if q == nil || await(ctx, []chan struct{}{q.done}) != nil {
 		return "", failure
 	}
 
-	if q.successor != "" {
+	// An earlier probe that the model has answered doesn't show that it is served now.
+	outdated := earlier && !q.retired
+	switch {
+	case q.successor != "":
 		return q.successor, failure
+	case !q.retired && !reported:
+		return "", failure
+	case q.undecided || outdated:
+		return "", errUndecided(backend, name, inquireAgain-g.catalog.now().Sub(q.ended))
+	case !q.retired:
+		return "", failure
 	}
 
 	unserved := fault.New(fault.NotFound,
@@ -94,46 +152,56 @@ func (g *Gateway) Exchange(ctx context.Context, backend, name string, failure er
 	return "", WithScope(unserved, ScopeModel)
 }
 
+// errUndecided is the error of a call that has to wait for the next inquiry.
+func errUndecided(backend, name string, wait time.Duration) error {
+	undecided := fault.New(fault.Unavailable,
+		"The model backend %q has reported its automatic model %q as unknown, and the node has yet to find out which model it serves; "+
+			"retry.", backend, name).With("service", backend).With("reason", "model_unconfirmed")
+	return WithScope(undecided.After(max(wait, time.Second)), ScopeModel)
+}
+
 // inquiryOf returns the running or recent inquiry into a model, or nil. If the backend has reported the
 // model as unknown, it may start one. Other failures join too, because the reports open the model's circuit.
-func (g *Gateway) inquiryOf(e *entry, name string, reported bool) *inquiry {
+// earlier reports whether the inquiry had already ended.
+func (g *Gateway) inquiryOf(e *entry, name string, reported bool) (q *inquiry, earlier bool) {
 	c := g.catalog
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	former, automatic := c.shown.Load().automaticModel(e)
+	shown := c.shown.Load()
+	former, automatic := shown.automaticModel(e)
 	last := e.list.inquiry
 	running := last != nil && last.ended.IsZero()
 	if last != nil && last.model == name {
 		recent := c.now().Sub(last.ended) < inquireAgain
 		exchanged := last.successor != "" && former.Model == last.successor
 		if running || recent || exchanged {
-			return last
+			return last, !running
 		}
 		reported = reported || last.retired
 	}
 	if !reported || running || c.ctx.Err() != nil {
-		return nil
+		return nil, false
 	}
 
 	if !automatic || former.Model != name {
-		return nil
+		return nil, false
 	}
 
 	candidates, exchangeable := e.Successors(e.list.models, name)
 	if !exchangeable {
-		return nil
+		return nil, false
 	}
 
 	original := former
-	if former.Replaces != "" {
-		original = e.list.exchange.original
+	if x, ok := shown.exchanges[former.Backend]; ok {
+		original = x.original
 	}
 
-	q := &inquiry{model: name, done: make(chan struct{})}
+	q = &inquiry{model: name, done: make(chan struct{})}
 	e.list.inquiry = q
 	c.running.Go(func() { g.inquire(q, e, original, former, candidates) })
-	return q
+	return q, false
 }
 
 // inquire makes the probes of q, and puts its result in force.
@@ -145,14 +213,17 @@ func (g *Gateway) inquire(q *inquiry, e *entry, original, former Info, candidate
 	defer cancel()
 
 	var successor string
-	retired := lacksModel(askForWord(ctx, e.Provider, former.Model))
+	answer := askForWord(ctx, e.Provider, former.Model)
+	retired := lacksModel(answer)
+	undecided := mayPass(answer)
 	if retired {
 		shown := c.current()
+		capped := g.affordable(former, original) // false after a delisting that left only dearer models
 		barred := func(m Info) bool {
-			affordable := g.affordable(m, former) && g.affordable(m, original)
-			return !affordable || m.ID == original.ID || shown.reserves(m)
+			aboveOriginal := capped && !g.affordable(m, original)
+			return aboveOriginal || !g.affordable(m, former) || m.ID == original.ID || shown.reserves(m)
 		}
-		successor = firstServed(ctx, e.Provider, slices.DeleteFunc(candidates, barred))
+		successor, undecided = firstServed(ctx, e.Provider, slices.DeleteFunc(candidates, barred))
 	}
 
 	c.mu.Lock()
@@ -161,32 +232,43 @@ func (g *Gateway) inquire(q *inquiry, e *entry, original, former Info, candidate
 	q.ended = c.now()
 	q.retired = retired
 	q.successor = successor
+	q.undecided = undecided
 
 	fields := []zap.Field{zap.String("backend", former.Backend), zap.String("model", former.Model)}
 	if successor != "" {
 		e.list.exchange = exchange{original: original, successor: successor, listed: e.complete(e.list.models)}
-		c.shown.Store(c.shown.Load().described())
 		g.log.Warn("exchanged a retired automatic model", append(fields, zap.String("successor", successor))...)
-	} else if retired {
+	} else if retired && !undecided {
 		g.log.Warn("the automatic model is retired and has no successor; choose a model with 'agentos models tier'", fields...)
 	}
+
+	c.shown.Store(c.shown.Load().described())
 }
 
 // firstServed returns the first of the models that the backend serves, or "". If a probe fails in a way
-// that may pass, it chooses none, so that all nodes arrive at the same model. A busy model is served.
-func firstServed(ctx context.Context, p Provider, models []Info) string {
+// that may pass, it is undecided, so that all nodes arrive at the same model. A busy model is served.
+func firstServed(ctx context.Context, p Provider, models []Info) (name string, undecided bool) {
 	for _, m := range models[:min(len(models), maxSuccessors)] {
 		err := askForWord(ctx, p, m.Model)
 		if err == nil || fault.Is(err, fault.RateLimited) {
-			return m.Model
+			return m.Model, false
 		}
 
-		keyLacksModel := ScopeOf(err) == ScopeModel && fault.Of(err).Details["reason"] == "key"
-		if fault.CodeOf(err).Retryable() && !keyLacksModel {
-			return ""
+		if mayPass(err) {
+			return "", true
 		}
 	}
-	return ""
+	return "", false
+}
+
+// mayPass reports whether a probe has failed in a way that says nothing about its model.
+func mayPass(err error) bool {
+	if err == nil {
+		return false
+	}
+
+	keyLacksModel := ScopeOf(err) == ScopeModel && fault.Of(err).Details["reason"] == "key"
+	return fault.CodeOf(err).Retryable() && !keyLacksModel
 }
 
 // askForWord makes a short call that has nothing of any caller, and that nobody is charged for.

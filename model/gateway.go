@@ -187,7 +187,10 @@ func New(o Options) (*Gateway, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Gateway{o: o, log: o.Logger, now: o.Now, catalog: c, blocks: newBlocks(o.Budget, o.Logger)}, nil
+
+	g := &Gateway{o: o, log: o.Logger, now: o.Now, catalog: c, blocks: newBlocks(o.Budget, o.Logger)}
+	c.affordable = g.affordable
+	return g, nil
 }
 
 // Prepare passes a call through policy and routing and computes the required reservation. It has no side effects.

@@ -21,6 +21,9 @@ type listing struct {
 	until    time.Time // when the lists of models expire
 	backends []Backend // one for each of entries
 	allKnown bool      // every backend has listed its models
+
+	exchanges  map[string]exchange       // those in force, by backend
+	affordable func(m, former Info) bool // see Gateway.affordable
 }
 
 // entry is a backend in the catalog.
@@ -68,8 +71,14 @@ func gather(fixed []*entry, from *Connected, last *listing) *listing {
 func (l *listing) described() *listing {
 	next := *l
 	next.backends, next.allKnown = nil, true
+	next.exchanges = make(map[string]exchange)
 	for _, e := range l.entries {
-		b := Backend{Name: e.Provider.Name(), Known: e.list.known, Models: e.list.exchange.apply(e.complete(e.list.models))}
+		b := Backend{Name: e.Provider.Name(), Known: e.list.known, Models: e.complete(e.list.models)}
+		if x := l.exchangeOf(e, b.Models); x.successor != "" {
+			next.exchanges[b.Name] = x
+			b.Models = x.apply(b.Models, e.list.inquiry)
+		}
+
 		next.backends = append(next.backends, b)
 		next.allKnown = next.allKnown && b.Known
 	}
@@ -210,6 +219,9 @@ type ConnectedBackend struct {
 	// first. It gets the provider's own list. It reports false for a model that must never be exchanged;
 	// if it is nil, none is.
 	Successors func(listed []Info, retired string) (models []Info, exchangeable bool)
+	// Delisted returns the automatic chat model if the provider's own list no longer has it, or else "".
+	// It must be set if Successors is.
+	Delisted func(listed []Info) string
 	// Tenants are those to which the backend belongs; none if it is shared. If it is Exclusive, no other
 	// tenant can use it.
 	Tenants   []string

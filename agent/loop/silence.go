@@ -51,15 +51,23 @@ func (s *State) hasActed(c *toolCall, outcome *payload.ToolCallCompleted) bool {
 }
 
 // markActed returns the error of a run. If its model has stayed silent after a tool has acted, it
-// doesn't advise to try again.
+// doesn't advise to try again, whatever has ended the last attempt.
 func (s *State) markActed(failure *payload.Error) *payload.Error {
-	if !s.acted || !isEmptyAnswer(failure) {
+	const warning = " A tool of the run has already acted, so a new run may repeat its effect."
+
+	if !s.acted {
 		return failure
 	}
 
 	marked := *failure
 	marked.Retryable = false
-	marked.Message = "The model returned neither an answer nor a tool call. A tool of the run has already acted, " +
-		"so a new run may repeat its effect."
+	switch {
+	case isEmptyAnswer(failure):
+		marked.Message = "The model returned neither an answer nor a tool call." + warning
+	case s.silent:
+		marked.Message += " Before that, the model had answered a tool's result with nothing." + warning
+	default:
+		return failure
+	}
 	return &marked
 }

@@ -77,6 +77,8 @@ type Backends struct {
 	o       Options
 	current atomic.Pointer[model.Connected]
 	cache   *cache.Cache[cache.Records]
+	// kinds has the kind of each backend. It needs no lock, because the gateway asks for prices under its own.
+	kinds atomic.Pointer[map[string]string]
 	// commandKeys are the cached keys of Options.KeyCommands. Backends with the same command share one.
 	commandKeys map[string]*transport.ExpiringKey
 
@@ -141,6 +143,7 @@ func (b *Backends) start(r Record, raw []byte) (*opened, error) {
 	o.Successors = func(listed []model.Info, retired string) ([]model.Info, bool) {
 		return r.rank(listed, b.o.Known).successors(retired)
 	}
+	o.Delisted = func(listed []model.Info) string { return r.rank(listed, b.o.Known).delisted() }
 	if c, ok := p.(interface{ Close() }); ok {
 		o.close = c.Close
 	}
@@ -180,9 +183,12 @@ func (b *Backends) use(stored cache.Records) {
 	list := slices.SortedFunc(maps.Values(b.open), func(x, y *opened) int {
 		return cmp.Or(x.CreatedAt.Compare(y.CreatedAt), strings.Compare(x.Name, y.Name))
 	})
+	kinds := make(map[string]string, len(list))
 	for _, o := range list {
 		next.Backends = append(next.Backends, o.ConnectedBackend)
+		kinds[o.Name] = o.Kind
 	}
+	b.kinds.Store(&kinds)
 	b.current.Store(next)
 
 	for _, old := range closed {

@@ -89,13 +89,3 @@ func (s Settings) apply(m *model.Info) {
 		m.MaxOutputTokens = s.MaxOutputTokens
 	}
 }
-
-// firstOf returns the first model for each operation.
-func firstOf(list []model.Info) (first []First) {
-	for _, op := range []string{model.OpChat, model.OpEmbed} {
-		if i := slices.IndexFunc(list, func(m model.Info) bool { return slices.Contains(m.Capabilities, op) }); i >= 0 {
-			first = append(first, First{Model: list[i].Model, Capabilities: list[i].Capabilities})
-		}
-	}
-	return first
-}

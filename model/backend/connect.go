@@ -97,22 +97,6 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	return &Connection{Description: d, Warnings: warnings, New: done.New}, index, nil
 }
 
-// firstAfterPut returns the automatic models of a backend that is put. One that keeps its server keeps them.
-func (b *Backends) firstAfterPut(rec, old *Record, listed []model.Info) []First {
-	if old == nil || old.Kind != rec.Kind || !sameServer(old.URL, rec.URL) {
-		return firstOf(rec.rank(listed, b.o.Known).bestFirst())
-	}
-
-	kept := *rec
-	kept.First = old.First
-	ranked := kept.rank(listed, b.o.Known)
-	if listed == nil { // the former models would stand for the list
-		ranked = rec.rank(nil, b.o.Known)
-		ranked.record = &kept
-	}
-	return firstOf(ranked.automaticFirst())
-}
-
 // free returns an error if a name belongs to a backend that isn't connected but part of this node.
 func (b *Backends) free(name string) error {
 	if slices.Contains(b.o.Taken, name) {

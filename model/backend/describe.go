@@ -182,12 +182,7 @@ func (b *Backends) has(name string) bool {
 
 // Kind returns the kind of a backend, or "builtin" for one that is part of the node.
 func (b *Backends) Kind(name string) string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if o := b.open[name]; o != nil {
-		return o.Kind
-	}
-	return "builtin"
+	return cmp.Or((*b.kinds.Load())[name], "builtin")
 }
 
 // checkCanary checks the canary of a tier with these models, and fills in its default.

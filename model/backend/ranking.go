@@ -15,7 +15,9 @@ import (
 func preferred(kind string) []string {
 	switch kind {
 	case "openai":
-		return []string{"gpt-6.1-terra", "gpt-5.6-terra", "gpt-5.4-mini", "gpt-6-luna", "gpt-5.2", "gpt-5.1", "gpt-4.1-mini", "gpt-4o"}
+		return []string{
+			"gpt-6.1-terra", "gpt-5.6-terra", "gpt-5.4-mini", "gpt-6-luna", "gpt-5.2", "gpt-5.1", "gpt-4.1-mini", "gpt-4o-mini", "gpt-4o",
+		}
 	case "gemini":
 		return []string{"gemini-flash-latest", "gemini-3.8-flash", "gemini-3.5-flash", "gemini-3-flash-preview", "gemini-2.5-flash"}
 	case "mistral":
@@ -66,6 +68,15 @@ func formerlyPreferred(kind string) []string {
 var specialised = regexp.MustCompile(`(?i)(^|[^a-z])(audio|image|realtime|live|tts|transcribe|speech|ocr|search|research|moderation|` +
 	`(safe)?guard|codex|fim|computer-use|robotics|voxtral|orpheus|lyria|compound|multi-agent|turbo-instruct)([^a-z]|$)`)
 
+// earlyClaude matches the models that Anthropic retired so long ago that the public lists have no date.
+var earlyClaude = regexp.MustCompile(`^claude-(instant|2|3)\b`)
+
+// followsList reports whether a kind's automatic model gives way to one of its family that is listed
+// before it. These services list their newest models first, or have only what the operator has deployed.
+func followsList(kind string) bool {
+	return slices.Contains([]string{"anthropic", "bedrock", "azure", "vllm", "llamacpp", "lmstudio", "ollama", "tgi"}, kind)
+}
+
 // ranking chooses among the models of a backend.
 type ranking struct {
 	record *Record
@@ -76,9 +87,19 @@ type ranking struct {
 }
 
 // suitable reports whether a chat model is a general one that is still served, as far as the lists say.
-func (r ranking) suitable(m model.Info) bool {
-	retired := m.Shutdown != "" && m.Shutdown <= r.today
-	return !retired && !r.elsewhere[m.Model] && !specialised.MatchString(m.Model)
+func (r ranking) suitable(m model.Info) bool { return r.general(m) && !r.expired(m) }
+
+// general reports whether a chat model can serve any agent.
+func (r ranking) general(m model.Info) bool {
+	return !r.elsewhere[m.Model] && !specialised.MatchString(m.Model)
+}
+
+// expired reports whether the day of a model's shutdown has passed. The server may serve it all the same.
+func (r ranking) expired(m model.Info) bool {
+	if m.Shutdown == "" {
+		return r.record.Kind == "anthropic" && earlyClaude.MatchString(m.Model)
+	}
+	return m.Shutdown <= r.today
 }
 
 // chatModels returns the models that can chat, by their ranks, and otherwise in the server's order.
@@ -96,7 +117,7 @@ func (r ranking) chatModels(rank func(model.Info) int) []model.Info {
 	return list
 }
 
-// best returns the chat models, best first. The unsuitable ones are last.
+// best returns the chat models, best first. The expired ones come late, and those that aren't general last.
 func (r ranking) best() []model.Info {
 	names := preferred(r.record.Kind)
 	n := len(names)
@@ -106,8 +127,12 @@ func (r ranking) best() []model.Info {
 		if rank == n {
 			rank += partIndex(names, m.Model)
 		}
-		if !r.suitable(m) {
-			rank += 2*n + 1
+
+		ranks := 2*n + 1
+		if !r.general(m) {
+			rank += 2 * ranks
+		} else if r.expired(m) {
+			rank += ranks
 		}
 		return rank
 	})
@@ -132,50 +157,72 @@ func partIndex(parts []string, name string) int {
 // automatic returns the chat model that serves the automatic tiers of a connected backend, or "".
 //
 // It is the one that the backend was connected with, while the server lists it: only the server's own
-// refusal shows that a model isn't served. But a model that was chosen as the first of a family, or of
-// the whole list, gives way to a newer one, as at Anthropic and Ollama.
+// refusal shows that a model isn't served. After that, the gateway may prefer another (see delisted).
 func (r ranking) automatic() string {
+	if !r.record.keepsFirst() {
+		return r.formerChoice()
+	}
+
+	if name := r.kept(); name != "" {
+		return name
+	}
+	return nameOfFirst(r.best())
+}
+
+// formerChoice returns what releases up to Preview 8 choose from the list. They ignore Record.First.
+func (r ranking) formerChoice() string {
 	parts := formerlyPreferred(r.record.Kind)
-	byParts := r.chatModels(func(m model.Info) int {
+
+	return nameOfFirst(r.chatModels(func(m model.Info) int {
 		if r.elsewhere[m.Model] {
 			return len(parts) + 1
 		}
 		return partIndex(parts, m.Model)
-	})
-	if len(byParts) == 0 {
+	}))
+}
+
+// kept returns the model that the backend was connected with, or the one that it has given way to. It
+// returns "" if the list has neither.
+func (r ranking) kept() string {
+	first := r.record.firstChatModel()
+	parts := formerlyPreferred(r.record.Kind)
+	family := partIndex(parts, first)
+	hasFamily := len(parts) == 0 || family < len(parts)
+	follows := hasFamily && followsList(r.record.Kind)
+
+	for _, m := range r.list {
+		if !slices.Contains(m.Capabilities, model.OpChat) {
+			continue
+		}
+
+		takesOver := follows && partIndex(parts, m.Model) == family && r.suitable(m)
+		if m.Model == first || takesOver {
+			return m.Model
+		}
+	}
+	return ""
+}
+
+// delisted implements model.ConnectedBackend.Delisted.
+func (r ranking) delisted() string {
+	if !r.record.keepsFirst() || r.kept() != "" {
 		return ""
 	}
+	return r.record.firstChatModel()
+}
 
-	first := r.record.firstChatModel()
-	leading := byParts[0]
-	fromSettings := r.record.First == nil && r.record.CreatedAt.IsZero() // nothing is stored of such a backend
-	if fromSettings || leading.Model == first {
-		return leading.Model
+func nameOfFirst(models []model.Info) string {
+	if len(models) == 0 {
+		return ""
 	}
-
-	names := preferred(r.record.Kind)
-	byName := exactIndex(names, first) < len(names)
-	inFamily := len(parts) == 0 || partIndex(parts, first) < len(parts)
-	follows := inFamily && !byName && r.suitable(leading)
-	switch {
-	case follows:
-		return leading.Model
-	case slices.ContainsFunc(byParts, func(m model.Info) bool { return m.Model == first }):
-		return first
-	}
-	return r.best()[0].Model
+	return models[0].Model
 }
 
 // automaticFirst returns the models with the automatic one in front.
 func (r ranking) automaticFirst() []model.Info { return r.withFirst(r.automatic()) }
 
 // bestFirst returns the models with the one in front that a new backend gets.
-func (r ranking) bestFirst() []model.Info {
-	if best := r.best(); len(best) > 0 {
-		return r.withFirst(best[0].Model)
-	}
-	return r.list
-}
+func (r ranking) bestFirst() []model.Info { return r.withFirst(nameOfFirst(r.best())) }
 
 // withFirst moves one model to the front. The others keep their order, and so the embedding model stays.
 func (r ranking) withFirst(name string) []model.Info {
@@ -195,16 +242,6 @@ func (r ranking) successors(retired string) (models []model.Info, exchangeable b
 		}
 	}
 
-	unfit := func(m model.Info) bool { return m.Model == retired || !r.suitable(m) || m.LacksTools() }
+	unfit := func(m model.Info) bool { return m.Model == retired || !r.general(m) || m.LacksTools() }
 	return slices.DeleteFunc(r.best(), unfit), true
-}
-
-// firstChatModel returns the chat model that the backend was connected with, or "".
-func (r *Record) firstChatModel() string {
-	for _, f := range r.First {
-		if slices.Contains(f.Capabilities, model.OpChat) {
-			return f.Model
-		}
-	}
-	return ""
 }

@@ -43,7 +43,7 @@ type Record struct {
 	Tenants   []string `json:"tenants,omitempty"`
 	Exclusive bool     `json:"exclusive,omitempty"`
 	// First are the models that served the tiers when the backend was connected. They stand for its list while
-	// the server can't be asked, and the chat model stays the automatic one (see ranking.automatic).
+	// the server can't be asked, and the chat model may stay the automatic one (see keptMark).
 	First     []First   `json:"first,omitempty"`
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`

@@ -1,6 +1,8 @@
 package meter
 
 import (
+	"strings"
+
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/model"
 )
@@ -27,6 +29,9 @@ func (m *Meter) BilledCost(backend, name string, u model.Usage, b model.Billing)
 
 	// The report of an answer that has ended early may be of only a part of the call.
 	usable := b.CostNUSD != nil && !u.Estimated && plausible(*b.CostNUSD, u)
+	if usable && *b.CostNUSD == 0 {
+		usable = !m.isPaid(backend, name, b.Model, u)
+	}
 
 	p, known := m.price(backend, name)
 	if known && !usable {
@@ -46,6 +51,20 @@ func (m *Meter) BilledCost(backend, name string, u model.Usage, b model.Billing)
 		return p.cost(u), false
 	}
 	return *b.CostNUSD, true
+}
+
+// isPaid reports whether this usage has a known price above zero, at the requested model or else at
+// the one that has served it. OpenRouter's free variants cost nothing, whatever their models cost.
+func (m *Meter) isPaid(backend, requested, served string, u model.Usage) bool {
+	if strings.HasSuffix(requested, ":free") || strings.HasSuffix(served, ":free") {
+		return false
+	}
+
+	p, known := m.price(backend, requested)
+	if !known && len(served) <= maxName {
+		p, known = m.price(backend, served)
+	}
+	return known && p.cost(u) > 0
 }
 
 // plausible reports whether a call with this usage can have cost nusd.

@@ -149,7 +149,9 @@ func TestBilling(t *testing.T) {
 	}{
 		"reported cost":       {served: mini, cost: cost, usd: 0.0105},
 		"beside an odd count": {cost: cost + `,"total_tokens":"101000"`, usd: 0.0105},
-		"free":                {served: mini, cost: `,"cost":0`},
+		"free":                {served: mini + ":free", cost: `,"cost":0`},
+		"free, unknown model": {served: "acme/new", cost: `,"cost":0`},
+		"zero for a paid one": {served: mini, cost: `,"cost":0`, usd: 0.027, estimated: true},
 		"above the default":   {cost: `,"cost":15.6`, usd: 15.6},
 		"no cost":             {served: mini, cost: `,"cost":null`, usd: 0.027},
 		"negative cost":       {served: mini, cost: `,"cost":-1`, usd: 0.027},

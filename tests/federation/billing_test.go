@@ -97,6 +97,7 @@ func TestBilling(t *testing.T) {
 	t.Run("begun work", func(t *testing.T) { billsBegunWork(t, c.market(t)) })
 	t.Run("seller's limits", func(t *testing.T) { billsNoSellersLimit(t, c.market(t)) })
 	t.Run("buyer ends", func(t *testing.T) { billsBuyersEnd(t, c.market(t)) })
+	t.Run("reported cost", func(t *testing.T) { billsNoReportedCost(t, c.market(t)) })
 }
 
 // TestBilling_Outages is TestBilling for a seller that fails.

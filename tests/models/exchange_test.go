@@ -18,7 +18,9 @@ type retiring struct {
 	url string
 
 	mu      sync.Mutex
+	listed  []string
 	retired []string
+	broken  string   // a model that answers with 503
 	probes  []string // the models that got the node's own question
 }
 
@@ -26,32 +28,31 @@ type retiring struct {
 // refuses a request with the text "Poison." as if it didn't know the model.
 func startRetiring(t *testing.T, models ...string) *retiring {
 	s := new(retiring)
-	for i, m := range models {
-		if !strings.HasPrefix(m, "{") {
-			models[i] = fmt.Sprintf(`{"id":%q}`, m)
-		}
-	}
+	s.list(models...)
 
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		if r.Method == http.MethodGet {
-			fmt.Fprintf(w, `{"data":[%s]}`, strings.Join(models, ","))
-			return
-		}
-
 		body, _ := io.ReadAll(r.Body)
 		request := harness.Answer{Body: body}
 		name := request.Str("model")
 
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if r.Method == http.MethodGet {
+			fmt.Fprintf(w, `{"data":[%s]}`, strings.Join(s.listed, ","))
+			return
+		}
+
 		if request.Str("messages.0.content") == "Answer with the word OK." {
 			s.probes = append(s.probes, name)
 		}
 
-		if slices.Contains(s.retired, name) || strings.Contains(string(body), "Poison.") {
+		switch {
+		case slices.Contains(s.retired, name) || strings.Contains(string(body), "Poison."):
 			refuse(w, 404, "The model has been deprecated.")
-		} else {
+		case name == s.broken:
+			refuse(w, 503, "Try later.")
+		default:
 			completion(w, string(body), `"content":`+quote(name), "stop")
 		}
 	}))
@@ -59,6 +60,26 @@ func startRetiring(t *testing.T, models ...string) *retiring {
 
 	s.url = server.URL
 	return s
+}
+
+// list sets the entries of the list, each a name or an object.
+func (s *retiring) list(models ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.listed = nil
+	for _, m := range models {
+		if !strings.HasPrefix(m, "{") {
+			m = fmt.Sprintf(`{"id":%q}`, m)
+		}
+		s.listed = append(s.listed, m)
+	}
+}
+
+func (s *retiring) breakDown(model string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.broken = model
 }
 
 func (s *retiring) retire(models ...string) {
@@ -91,6 +112,11 @@ func answerOf(t *testing.T, c *harness.Client, ref, text string) string {
 	return a.Str("choices.0.message.content") + a.Str("error.message")
 }
 
+func chatFast(t *testing.T, tn *harness.Tenant) harness.Answer {
+	t.Helper()
+	return tn.Do(t, "POST", chatAPI, harness.JSON(`{"model":"tier:fast",%s}`, hello))
+}
+
 // putPrices sets the prices of the models old, gone, twice, dear and cheap at the backend "host".
 func putPrices(t *testing.T, root *harness.Client) {
 	t.Helper()
@@ -119,6 +145,11 @@ func TestAutomaticModel(t *testing.T) {
 		{"openai", "gpt-5.2", []string{"ours", `{"id":"gpt-5.2","shutdown_date":"2999-01-01"}`}},
 		{"openrouter", "openrouter/auto", []string{"openrouter/auto-beta", "openrouter/auto"}},
 		{"gemini", "models/gemini-3.5-flash-001", []string{"models/gemini-3.5-flash-image", "models/gemini-3.5-flash-001"}},
+		{"openai", "gpt-4o-mini", []string{
+			`{"id":"gpt-4o","shutdown_date":"2999-01-01"}`, `{"id":"gpt-4o-mini","shutdown_date":"2999-01-01"}`,
+		}},
+		{"xai", "grok-4.7-latest", []string{"grok-4-0709", "grok-4.7-latest"}},
+		{"openrouter", "acme/good", []string{`{"id":"acme/painter","architecture":{"output_modalities":["image"]}}`, "acme/good"}},
 		{"vllm", "NousResearch/Hermes", []string{"NousResearch/Hermes", "other"}},
 		{"vllm", "llama-guard", []string{"llama-guard"}},
 	} {
@@ -209,6 +240,71 @@ func TestExchange(t *testing.T) {
 		expect(t, s, "tier:fast", "Hello.", "cheap", "twice gone cheap")
 	})
 
+	t.Run("the failed attempt is free", func(t *testing.T) {
+		invoke := func() string {
+			a := tn.Want(t, 200, "POST", "/v1/models:invoke",
+				harness.JSON(`{"request":{"operation":"chat","model_ref":"tier:fast","input":{%s}}}`, hello))
+			return fmt.Sprint(a.At("response.usage"))
+		}
+		run := func() string {
+			a, _ := tn.Complete(t, "Hello.", nil)
+			return fmt.Sprint(a.At("run.usage"))
+		}
+
+		s := connect(t, "", "old", "twice")
+		for _, call := range []func() string{invoke, run} {
+			s.put(t, tn, "openai", "") // which ends the exchange
+			if first, second := call(), call(); first != second {
+				t.Errorf("got the usage %s with an exchange, want %s as without one", first, second)
+			}
+		}
+	})
+
+	t.Run("a successor whose probe fails", func(t *testing.T) {
+		s := connect(t, "", "old", "twice", "cheap")
+		s.breakDown("twice")
+
+		a := chatFast(t, tn)
+		if a.Status != 503 || a.Header.Get("Retry-After") == "" || !strings.Contains(string(a.Body), "has yet to find out") {
+			t.Errorf("got %d, %v and %s, want 503 with a wait", a.Status, a.Header, a.Body)
+		}
+	})
+
+	t.Run("a retirement just after a probe", func(t *testing.T) {
+		s := connect(t, "", "twice", "cheap")
+		expect(t, s, "tier:fast", "Poison.", "does not have the requested model", "twice")
+
+		s.retire("twice")
+		if a := chatFast(t, tn); a.Str("choices.0.message.content") != "cheap" && a.Status != 503 { // which depends on the time
+			t.Errorf("got %s, want the successor's answer or an error that passes", a.Body)
+		}
+	})
+
+	t.Run("a test after two exchanges", func(t *testing.T) {
+		s := connect(t, "", "old", "twice", "cheap")
+		expect(t, s, "tier:fast", "Hello.", "twice", "old twice")
+		s.retire("old", "twice")
+		expect(t, s, "tier:fast", "Hello.", "cheap", "twice cheap")
+
+		a := tn.Root.Want(t, 200, "POST", "/v1/admin/backends/host:test", nil)
+		if a.Str("backend_test.model") != "host/cheap" || a.At("backend_test.healthy") != true {
+			t.Errorf("got %s, want a healthy host/cheap", a.Body)
+		}
+	})
+
+	t.Run("a successor past its shutdown date", func(t *testing.T) {
+		s := connect(t, "", "old", `{"id":"cheap","shutdown_date":"2020-01-01"}`, "twice")
+		expect(t, s, "tier:fast", "Hello.", "twice", "old twice")
+		s.retire("old", "twice")
+		expect(t, s, "tier:fast", "Hello.", "cheap", "twice cheap")
+
+		s.retire("old", "twice", "cheap")
+		expect(t, s, "tier:fast", "Hello.", "agentos models tier", "cheap")
+		if listed := tn.Want(t, 200, "GET", "/v1/models", nil); strings.Contains(string(listed.Body), `"replaces"`) {
+			t.Errorf("the list shows a retired model as a successor: %s", listed.Body)
+		}
+	})
+
 	t.Run("a run", func(t *testing.T) {
 		connect(t, "", "old", "twice")
 		if run, _ := tn.Complete(t, "Hello.", nil); run.Str("run.output.text") != "twice" {
@@ -222,7 +318,8 @@ func TestExchange(t *testing.T) {
 		if out := d.CLI(t, "models", "test", "host"); out.Code != 0 || !strings.Contains(out.Stdout+out.Stderr, "host/twice") {
 			t.Errorf("models test: %+v", out)
 		}
-		if out := d.CLI(t, "models", "list"); !strings.Contains(out.Stderr, "host/old is retired, so host/twice serves") {
+		if out := d.CLI(t, "models", "list"); !strings.Contains(out.Stderr, "host/old is retired, so host/twice serves") ||
+			!strings.Contains(out.Stderr, "a platform administrator") {
 			t.Errorf("models list: %+v", out)
 		}
 	})

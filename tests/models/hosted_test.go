@@ -146,34 +146,53 @@ func TestResponses_Refusal(t *testing.T) {
 		}
 	}
 
-	relay := startScripted(t, "responses", func(w http.ResponseWriter, _ *http.Request, _ int, body string) {
-		answer := whole
-		if strings.Contains(body, `"stream":true`) {
-			answer = stream
+	answers := map[string][2]harness.Answer{
+		"responses": {whole, stream},
+		"openai":    {s.post(t, chatAPI, "m", hello), s.post(t, chatAPI, "m", `"stream":true,`+hello)},
+	}
+	for kind, pair := range answers {
+		relay := startScripted(t, kind, func(w http.ResponseWriter, _ *http.Request, _ int, body string) {
+			answer := pair[0]
+			if strings.Contains(body, `"stream":true`) {
+				answer = pair[1]
+			}
+			w.Header().Set("Content-Type", answer.Header.Get("Content-Type"))
+			fmt.Fprint(w, string(answer.Body))
+		}, "m")
+
+		got := relay.post(t, chatAPI, "m", hello).Str("choices.0.message.refusal")
+		got += " " + streamedText(relay.post(t, chatAPI, "m", `"stream":true,`+hello))
+		if got != "I can't. I can't." {
+			t.Errorf("%s: got %q from two calls through another node, want the refusal once from each", kind, got)
 		}
-		w.Header().Set("Content-Type", answer.Header.Get("Content-Type"))
-		fmt.Fprint(w, string(answer.Body))
-	}, "m")
-	got := relay.post(t, chatAPI, "m", hello).Str("choices.0.message.refusal")
-	got += " " + streamedText(relay.post(t, chatAPI, "m", `"stream":true,`+hello))
-	if got != "I can't. I can't." {
-		t.Errorf("got %q from two calls through another node, want the refusal once from each", got)
 	}
 }
 
-// TestStream_WithoutFinishReason checks that only a stream with usage and [DONE] may lack its finish reason.
+// TestStream_WithoutFinishReason checks that only a stream that ends with a chunk of usage and [DONE] may
+// lack its finish reason. Some servers have the usage in every chunk.
 func TestStream_WithoutFinishReason(t *testing.T) {
 	t.Parallel()
 	const usage = `{"choices":[],"usage":{"prompt_tokens":3,"completion_tokens":2}}`
-	ends := [][]string{{usage, "[DONE]"}, {usage}, {"[DONE]"}}
-	s := startScripted(t, "openai", func(w http.ResponseWriter, _ *http.Request, n int, _ string) {
-		events(w, append([]string{chunk(`"content":"Fine."`, "")}, ends[n]...)...)
-	}, "m")
+	counted := func(delta string) string { return strings.Replace(usage, "[]", `[{"delta":{`+delta+`}}]`, 1) }
+	ends := [][]string{
+		{usage, "[DONE]"},
+		{usage},
+		{"[DONE]"},
+		{usage, chunk("", ""), "[DONE]"},
+		{counted(`"content":" Half a sen"`), "[DONE]"},
+		{counted(`"reasoning":"Well"`), "[DONE]"},
+		{counted(callDelta("kv_get", "")), "[DONE]"},
+	}
 
-	for n := range ends {
+	for n, end := range ends {
+		s := startScripted(t, "openai", func(w http.ResponseWriter, _ *http.Request, _ int, _ string) {
+			events(w, append([]string{chunk(`"content":"Fine."`, "")}, end...)...)
+		}, "m")
+
 		a := s.post(t, chatAPI, "m", `"stream":true,`+hello)
-		if truncated := strings.Contains(string(a.Body), "a truncated response"); truncated != (n > 0) || streamedText(a) != "Fine." {
-			t.Errorf("%v: %s", ends[n], a.Body)
+		truncated := strings.Contains(string(a.Body), "a truncated response")
+		if truncated != (n > 0) || !strings.HasPrefix(streamedText(a), "Fine.") {
+			t.Errorf("%v: %s", end, a.Body)
 		}
 	}
 }

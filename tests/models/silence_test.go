@@ -120,6 +120,52 @@ func TestSilence_Lasting(t *testing.T) {
 	}
 }
 
+// TestSilence_Acted checks that a run in which a tool has acted advises no repetition after it was
+// resumed either, or if its last attempt at the silent model fails otherwise.
+func TestSilence_Acted(t *testing.T) {
+	t.Parallel()
+	var reminders atomic.Int64
+	s := startScripted(t, "anthropic", actsSilently(func(w http.ResponseWriter, _ *http.Request) {
+		if reminders.Add(1) == 2 {
+			refuse(w, 504, "Too slow.")
+		} else {
+			claude(w, "end_turn")
+		}
+	}), "m")
+	server := giveMailTool(t, s, false)
+
+	first, _ := s.Complete(t, "Send it.", nil)
+	resumedID := s.Want(t, 201, "POST", "/v1/runs/"+first.Str("run.run_id")+":resume", nil).Str("run.run_id")
+	s.Journal(t, resumedID)
+
+	for _, run := range []harness.Answer{first, s.Want(t, 200, "GET", "/v1/runs/"+resumedID, nil)} {
+		warns := strings.Contains(run.Str("run.error.message"), "has already acted")
+		if run.At("run.error.retryable") != false || !warns || server.Calls() != 1 {
+			t.Errorf("got %d tool calls and %s, want one and an error that warns of a repetition", server.Calls(), run.Body)
+		}
+	}
+}
+
+// TestArguments_NullInChat checks that a direct call gets an object from each adapter.
+func TestArguments_NullInChat(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"openai", "responses", "anthropic"} {
+		s := startScripted(t, kind, func(w http.ResponseWriter, _ *http.Request, _ int, body string) {
+			answerIn(kind, w, body, "kv_get", "null")
+		}, "m")
+
+		whole := s.post(t, chatAPI, "m", clockTool+","+hello).Str("choices.0.message.tool_calls.0.function.arguments")
+		var streamed string
+		for _, f := range frames(s.post(t, chatAPI, "m", `"stream":true,`+clockTool+","+hello)) {
+			streamed += f.Str("choices.0.delta.tool_calls.0.function.arguments")
+		}
+
+		if whole != "{}" || streamed != "{}" {
+			t.Errorf("%s: got %q, and %q in a stream; want {}", kind, whole, streamed)
+		}
+	}
+}
+
 // TestArguments_Null checks that a tool without parameters is called although the model writes null.
 func TestArguments_Null(t *testing.T) {
 	t.Parallel()

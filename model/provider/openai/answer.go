@@ -124,6 +124,11 @@ func (m *message) thoughts() string {
 	return m.Content.thoughts
 }
 
+// empty reports whether a message has no text, thoughts or tool calls.
+func (m *message) empty() bool {
+	return m.Content.text == "" && m.Refusal.text == "" && m.thoughts() == "" && len(m.ToolCalls) == 0
+}
+
 type choice struct {
 	Index        int     `json:"index"`
 	Message      message `json:"message"`
@@ -152,6 +157,7 @@ type builder struct {
 	passed   *model.VendorState // the latest that the sink has got
 	text     strings.Builder
 	cut      *quirks.Stopper
+	uncut    strings.Builder // the content as it came, if there is a cut
 	thoughts strings.Builder
 	parts    []json.RawMessage
 	calls    []model.ToolCall

@@ -49,8 +49,9 @@ type listed struct {
 	// Capabilities is an object at Mistral, and a list elsewhere.
 	Capabilities json.RawMessage `json:"capabilities"`
 	Architecture struct {
-		Input []string `json:"input_modalities"` // OpenRouter
-	} `json:"architecture"`
+		Input  []string `json:"input_modalities"`
+		Output []string `json:"output_modalities"`
+	} `json:"architecture"` // OpenRouter
 }
 
 // modelList is a list of models, which some servers send without an object around it. Of a model that is described in an unusual way, at
@@ -237,6 +238,9 @@ func (m *listed) capability() string {
 		if strings.Contains(name, embed) {
 			return model.OpEmbed
 		}
+	}
+	if output := m.Architecture.Output; len(output) > 0 && !slices.Contains(output, "text") {
+		return ""
 	}
 	return model.OpChat
 }

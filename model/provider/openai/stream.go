@@ -135,10 +135,11 @@ func (p *Provider) whole(resp *transport.Response, b *builder, sink func(model.D
 // stream reads the events of a stream up to its end, and passes its parts to sink.
 func (p *Provider) stream(resp *transport.Response, b *builder, sink func(model.Delta) error) error {
 	var chunk chatAnswer
+	var closed bool // the latest chunk has the usage and nothing of the answer; some servers count in every chunk
 	for {
 		event, err := resp.Event()
 		done := err == nil && string(event.Data) == "[DONE]"
-		if done && b.finish == "" && b.usage != nil { // Snowflake sends no finish reason
+		if done && b.finish == "" && closed { // Snowflake sends no finish reason
 			b.finish = "stop"
 		}
 		if done || errors.Is(err, io.EOF) { // some servers omit [DONE]
@@ -158,9 +159,12 @@ func (p *Provider) stream(resp *transport.Response, b *builder, sink func(model.
 		if err := p.inside(&chunk, b.d); err != nil {
 			return err
 		}
+
+		closed = false
 		for _, u := range []*usage{chunk.Usage, chunk.Groq.Usage} {
 			if u != nil {
 				b.usage, b.trace.Input = u, turns.Plausible(b.d.count(u))
+				closed = true
 			}
 		}
 		for i := range chunk.Choices {
@@ -168,6 +172,8 @@ func (p *Provider) stream(resp *transport.Response, b *builder, sink func(model.
 			if c.Index != 0 {
 				continue
 			}
+
+			closed = closed && c.Delta.empty()
 			if err := b.pass(&c.Delta, false, sink); err != nil {
 				return err
 			}
@@ -187,15 +193,32 @@ func (b *builder) say(text string, sink func(model.Delta) error) error {
 	return sink(model.Delta{Text: text})
 }
 
+// textOf returns what a message, or a part of one, adds to the text. Another node sends a refusal's
+// words as the content, and then once more as the refusal.
+func (b *builder) textOf(m *message) string {
+	earlier := b.text.String()
+	if b.cut != nil {
+		earlier = b.uncut.String()
+		b.uncut.WriteString(m.Content.text)
+	}
+
+	firstRefusal := m.Refusal.text != "" && !b.refused
+	if firstRefusal && m.Refusal.text == earlier+m.Content.text {
+		return m.Content.text
+	}
+	return m.Content.text + m.Refusal.text
+}
+
 // pass adds a message, or a part of one, and passes it on.
 func (b *builder) pass(m *message, whole bool, sink func(model.Delta) error) error {
+	said := b.textOf(m)
 	pieces := b.add(m, whole)
 	if text := m.thoughts(); text != "" && sink != nil {
 		if err := sink(model.Delta{Reasoning: text}); err != nil {
 			return err
 		}
 	}
-	if err := b.say(b.cut.Push(m.Content.text+m.Refusal.text), sink); err != nil || sink == nil {
+	if err := b.say(b.cut.Push(said), sink); err != nil || sink == nil {
 		return err
 	}
 	for i := range pieces {

@@ -83,6 +83,7 @@ func hashParameters(seed maphash.Seed, req *model.ChatRequest) uint64 {
 	writeOptional(&h, req.TopK)
 	writeOptional(&h, req.FrequencyPenalty)
 	writeOptional(&h, req.PresencePenalty)
+	maphash.WriteComparable(&h, req.EffortOnly)
 	maphash.WriteComparable(&h, [...]string{req.ReasoningEffort, req.ToolChoice, req.ReasoningSummary, req.Verbosity})
 	maphash.WriteComparable(&h, [...]int{len(req.PromptCacheKey), len(req.Stop), min(len(req.Tools), 1), len(req.ResponseFormat)})
 	for _, stop := range req.Stop {

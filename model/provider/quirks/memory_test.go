@@ -33,6 +33,7 @@ func TestCache_AppliesOnlyToTheRefusedRequest(t *testing.T) {
 	}
 	for name, change := range map[string]func(*model.ChatRequest){
 		"effort":        func(r *model.ChatRequest) { r.ReasoningEffort = "high" },
+		"effort only":   func(r *model.ChatRequest) { r.EffortOnly = true },
 		"temperature":   func(r *model.ChatRequest) { r.Temperature = new(1.0) },
 		"top_p":         func(r *model.ChatRequest) { r.TopP = new(0.0) },
 		"seed":          func(r *model.ChatRequest) { r.Seed = new(int64(0)) },

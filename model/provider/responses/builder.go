@@ -182,6 +182,9 @@ func (b *builder) write(it *item, piece string) error {
 	case it.kept.Type == reasoningType:
 		d.Reasoning = piece
 	case it.call != nil:
+		if piece == "null" && it.text.Len() == 0 { // so that a streaming client gets an object too
+			piece = "{}"
+		}
 		d.ToolCall = &model.ToolCallDelta{Index: it.call.Index, Arguments: piece}
 	default: // of an unknown item, or of a call that was not announced and arrives whole later
 		return nil

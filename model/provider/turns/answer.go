@@ -105,6 +105,10 @@ func (a *Answer) Arguments(piece string) error {
 	if piece == "" {
 		return nil
 	}
+	if piece == "null" && a.lacksArguments() { // so that a streaming client gets an object too
+		piece = "{}"
+	}
+
 	call := &a.calls[len(a.calls)-1]
 	call.Arguments = append(call.Arguments, piece...)
 	return a.push(model.Delta{ToolCall: &model.ToolCallDelta{Index: len(a.calls) - 1, Arguments: piece}})
@@ -146,6 +150,11 @@ func (a *Answer) End(ctx context.Context, stop string, usage *model.Usage, err e
 	}
 	if err == nil && resp.FinishReason == "tool_calls" {
 		err = a.fillCall()
+	}
+	for i := range a.calls {
+		if string(bytes.TrimSpace(a.calls[i].Arguments)) == "null" { // it came in several pieces
+			a.calls[i].Arguments = json.RawMessage("{}")
+		}
 	}
 	resp.Message = model.Message{
 		Role: "assistant", Content: a.text.String(), ToolCalls: a.calls, Reasoning: a.reasoning.String(),

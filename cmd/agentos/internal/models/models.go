@@ -61,8 +61,8 @@ func modelsListCommand(a *cli.App) *cobra.Command {
 		},
 		Footer: func() {
 			for _, successor := range slices.Sorted(maps.Keys(exchanged)) {
-				a.Say("%s is retired, so %s serves the automatic tiers in its place; 'agentos models tier' chooses another model.",
-					exchanged[successor], successor)
+				a.Say("%s is retired, so %s serves the automatic tiers in its place; "+
+					"a platform administrator can choose another model with 'models tier'.", exchanged[successor], successor)
 			}
 			if len(toolless) > 0 {
 				a.Say("warning: %s can't call tools, which agents with tools need.", strings.Join(toolless, ", "))
