@@ -17,27 +17,49 @@ var sections = []struct {
 			Name: "mode", Default: "demo", oneOf: "demo, dev, prod",
 			Doc: "demo, dev or prod. prod refuses plain HTTP and missing secrets, seeds no samples, and keeps admin calls on the admin listener.",
 		},
-		{Name: "stack-id", Local: true, Doc: "This node's name in its cluster. If it is left out, one is generated and stored in the data directory."},
+		{
+			Name: "stack-id", Local: true,
+			Doc: "This node's name in its cluster. If it is left out, one is generated and stored in the data " +
+				"directory.",
+		},
 		{Name: "organization", Default: "local", Doc: "The organisation this node belongs to."},
 		{Name: "trust-domain", Doc: "The organisation's SPIFFE trust domain. ORGANIZATION.agentos.internal when left out."},
 		{Name: "region", Default: "local", Doc: "Region of the node. A run that is bound to a region stays on nodes of that region."},
 	}},
 	{"Startup", []Setting{
-		{Name: "data-dir", Local: true, Default: "agentos-data", Doc: "Directory for all data of the node, mode 0700. Only one process can use it at a time."},
+		{
+			Name: "data-dir", Local: true, Default: "agentos-data",
+			Doc: "Directory for all data of the node, mode 0700. Only one process can use it at a time.",
+		},
 		{
 			Name: "init", Local: true,
-			Doc: "Create a new cluster if the data directory is empty; it has no effect if the directory already belongs to a node. The first platform_admin key is written to platform_admin.key in the data directory.",
+			Doc: "Create a new cluster if the data directory is empty; it has no effect if the directory already " +
+				"belongs to a node. The first platform_admin key is written to platform_admin.key in the data " +
+				"directory.",
 		},
 		{
 			Name: "join", Local: true,
-			Doc: "Cluster addresses of all nodes, separated by commas; this node's own may be among them, and a name may resolve to several addresses. With an empty data directory, the node waits until one of them admits it, and never creates a cluster by itself. After the node has joined, it uses the addresses only to find members that have moved.",
+			Doc: "Cluster addresses of all nodes, separated by commas; this node's own may be among them, and a name " +
+				"may resolve to several addresses. With an empty data directory, the node waits until one of them " +
+				"admits it, and never creates a cluster by itself. After the node has joined, it uses the addresses " +
+				"only to find members that have moved.",
 		},
-		{Name: "join-secret-file", Local: true, Doc: "File that holds the join secret, which lets the nodes that it names join and rejoin (agentos cluster secret create)."},
-		{Name: "join-token", Local: true, Secret: true, Doc: "The join token that a member has issued. Refused in prod: use --join-token-file there."},
+		{
+			Name: "join-secret-file", Local: true,
+			Doc: "File that holds the join secret, which lets the nodes that it names join and rejoin (agentos cluster " +
+				"secret create).",
+		},
+		{
+			Name: "join-token", Local: true, Secret: true,
+			Doc: "The join token that a member has issued. Refused in prod: use --join-token-file there.",
+		},
 		{Name: "join-token-file", Local: true, Doc: "File that holds the join token."},
 	}},
 	{"Listeners", []Setting{
-		{Name: "api-listen", Local: true, Default: "127.0.0.1:8420", Doc: "Address of the API (both stacks). Plain HTTP is served on loopback only."},
+		{
+			Name: "api-listen", Local: true, Default: "127.0.0.1:8420",
+			Doc: "Address of the API (both stacks). Plain HTTP is served on loopback only.",
+		},
 		{Name: "api-advertise", Local: true, Doc: "HOST:PORT at which clients reach the API; the listen address when left out."},
 		{
 			Name: "api-allow-origins",
@@ -50,7 +72,11 @@ var sections = []struct {
 				"replaced Host with the node's own address, links use X-Forwarded-Host. None when left out.",
 		},
 		{Name: "federation-listen", Local: true, Default: ":8421", Doc: "Address for the nodes of other organisations. Mutual TLS only."},
-		{Name: "federation-advertise", Local: true, Doc: "HOST:PORT at which peers reach the federation listener, or none if they can't: the node then opens a tunnel to each peer."},
+		{
+			Name: "federation-advertise", Local: true,
+			Doc: "HOST:PORT at which peers reach the federation listener, or none if they can't: the node then opens a " +
+				"tunnel to each peer.",
+		},
 		{
 			Name: "federation-web-listen", Local: true,
 			Doc: "Address at which other organisations connect through an ingress that terminates TLS. " +
@@ -65,12 +91,26 @@ var sections = []struct {
 		{Name: "cluster-advertise", Local: true, Doc: "HOST:PORT at which members reach the cluster listener."},
 		{Name: "gossip-listen", Local: true, Default: ":8423", Doc: "Address for gossip, TCP and UDP. Encrypted with the cluster's key."},
 		{Name: "gossip-advertise", Local: true, Doc: "HOST:PORT at which members reach the gossip listener."},
-		{Name: "admin-listen", Local: true, Default: "127.0.0.1:8424", Doc: "Address of /metrics, /debug/pprof/ and the admin calls. Plain HTTP is served on loopback only."},
-		{Name: "metrics-listen", Local: true, Doc: "Additional address that serves only /metrics, for a Prometheus on another machine. It is always plain HTTP, without a key. None when left out."},
+		{
+			Name: "admin-listen", Local: true, Default: "127.0.0.1:8424",
+			Doc: "Address of /metrics, /debug/pprof/ and the admin calls. Plain HTTP is served on loopback only.",
+		},
+		{
+			Name: "metrics-listen", Local: true,
+			Doc: "Additional address that serves only /metrics, for a Prometheus on another machine. It is always " +
+				"plain HTTP, without a key. None when left out.",
+		},
 	}},
 	{"Keys and certificates", []Setting{
-		{Name: "api-tls-cert-file", Local: true, Reload: true, Doc: "Certificate chain of the API and admin listeners, PEM. The file is read again when it changes, and on SIGHUP."},
-		{Name: "api-tls-key-file", Local: true, Reload: true, Doc: "Private key of this certificate, PEM. It is read again with the certificate."},
+		{
+			Name: "api-tls-cert-file", Local: true, Reload: true,
+			Doc: "Certificate chain of the API and admin listeners, PEM. The file is read again when it changes, and " +
+				"on SIGHUP.",
+		},
+		{
+			Name: "api-tls-key-file", Local: true, Reload: true,
+			Doc: "Private key of this certificate, PEM. It is read again with the certificate.",
+		},
 		{
 			Name: "outbound-ca-file",
 			Doc:  "CA certificates, PEM, that are trusted in addition to the system's for model backends, issuers, S3, collectors, webhooks and tools.",
@@ -79,8 +119,16 @@ var sections = []struct {
 			Name: "federation-web-ca-file",
 			Doc:  "CAs, in addition to the system's, for the ingresses of other organisations and for a proxy that inspects TLS, PEM.",
 		},
-		{Name: "ca-cert-file", Local: true, Doc: "Certificate of your own CA for the organisation, PEM; read when the cluster is created, which otherwise generates a CA. Its only URI SAN must be spiffe://TRUST_DOMAIN."},
-		{Name: "ca-key-file", Local: true, Doc: "Private key of this CA, PKCS #8 PEM. It is stored encrypted, so that the cluster can sign the certificates of nodes that join."},
+		{
+			Name: "ca-cert-file", Local: true,
+			Doc: "Certificate of your own CA for the organisation, PEM; read when the cluster is created, which " +
+				"otherwise generates a CA. Its only URI SAN must be spiffe://TRUST_DOMAIN.",
+		},
+		{
+			Name: "ca-key-file", Local: true,
+			Doc: "Private key of this CA, PKCS #8 PEM. It is stored encrypted, so that the cluster can sign the " +
+				"certificates of nodes that join.",
+		},
 		{Name: "seal-key-file", Doc: "Key that encrypts secrets in the store (32 bytes, base64). Required in prod. Like every setting with a secret, it takes a file, credential:NAME or command:COMMAND."},
 		{Name: "seal-key-command", Doc: "Command that prints the seal key."},
 		{Name: "gossip-key-file", Doc: "Key that encrypts gossip (32 bytes, base64); read when a cluster is created. Required in prod."},
@@ -142,7 +190,11 @@ var sections = []struct {
 			Name: "session-ttl", least: time.Second, most: 10 * time.Minute,
 			Doc: "How long the cluster waits for a node that doesn't respond before other nodes take over its runs. When left out, 10s, or 3s with timing fast.",
 		},
-		{Name: "drain-timeout", Default: "25s", least: time.Second, most: 10 * time.Minute, Doc: "How long a stopping node waits for its requests and streams to finish. Model calls and tool calls in progress get four fifths of it."},
+		{
+			Name: "drain-timeout", Default: "25s", least: time.Second, most: 10 * time.Minute,
+			Doc: "How long a stopping node waits for its requests and streams to finish. Model calls and tool calls in " +
+				"progress get four fifths of it.",
+		},
 		{
 			Name: "finalize-after", Default: "24h0m0s", least: time.Second, most: 10 * 365 * 24 * time.Hour,
 			Doc: "How long after its last member is upgraded a cluster finalises the upgrade; agentos cluster finalize does it sooner. Until then, members can be rolled back. All nodes of a cluster need the same value.",

@@ -2469,7 +2469,7 @@ components:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. No type finds names, postal addresses or dates of birth."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. Other values, such as names, pass; docs/reference/governance.md#redaction lists them."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array

@@ -144,7 +144,9 @@ func (r *reader) created(m *machine, output string) {
 	r.actual = append(r.actual, example, fingerprintIn(output))
 }
 
-func fingerprintIn(output string) string { return regexp.MustCompile(`[0-9a-f]{64}`).FindString(output) }
+func fingerprintIn(output string) string {
+	return regexp.MustCompile(`[0-9a-f]{64}`).FindString(output)
+}
 
 // use runs a command once. Only "peers get" is repeated, because its page says that it lags behind.
 func (r *reader) use(m *machine, command, shown string) {
