@@ -33,8 +33,7 @@ func billsNoReportedCost(t *testing.T, m *market) {
 		`{"backend":{"kind":"openrouter","url":%q},"tenants":[%q]}`, server.URL, m.seller.ID))
 
 	m.offerPriced(t, "--per-run", "0.02", "--per-million-in", "3", "--per-million-out", "10", "--cap", "0.05")
-	m.seller.Want(t, 200, "PUT", "/v1/agents/"+pricedAgent, `{"agent":{"model_ref":"router/openai/gpt-4o-mini",`+
-		`"run_defaults":{"max_cost_usd":0.1}}}`)
+	m.seller.Want(t, 200, "PUT", "/v1/agents/"+pricedAgent, `{"agent":{"model_ref":"router/openai/gpt-4o-mini"}}`)
 	runCLI(t, m.seller, "budgets", "put", "--per", "buyer", "--budget", "0.7654321/month")
 
 	const price = 24_000_000
