@@ -130,6 +130,10 @@ func gatewayRows() []verdictRow {
 			"a model that was just exchanged", answered(like(fault.Unavailable, "reason", "model_exchanged")),
 			verdicts{"free", both, "given up", "buyer streak"},
 		},
+		{
+			"a model that may be retired", answered(like(fault.Unavailable, "reason", "model_unconfirmed")),
+			verdicts{"free", both, "given up", "buyer streak"},
+		},
 		{"an empty answer", finished("stop"), verdicts{"counted", both, "given up", "buyer streak"}},
 		{"a filtered answer", finished("content_filter"), verdicts{"counted", "", "", ""}},
 		{"no room for an answer", finished("length"), verdicts{"counted", "", "", ""}},

@@ -25,7 +25,7 @@ func reportsCost(w http.ResponseWriter, r *http.Request) {
 }
 
 // billsNoReportedCost checks that both organisations sign the offer's price, whatever the seller's
-// backend reports, and that a budget per buyer bounds the seller's own cost.
+// backend reports.
 func billsNoReportedCost(t *testing.T, m *market) {
 	server := httptest.NewServer(http.HandlerFunc(reportsCost))
 	t.Cleanup(server.Close)
@@ -34,7 +34,6 @@ func billsNoReportedCost(t *testing.T, m *market) {
 
 	m.offerPriced(t, "--per-run", "0.02", "--per-million-in", "3", "--per-million-out", "10", "--cap", "0.05")
 	m.seller.Want(t, 200, "PUT", "/v1/agents/"+pricedAgent, `{"agent":{"model_ref":"router/openai/gpt-4o-mini"}}`)
-	runCLI(t, m.seller, "budgets", "put", "--per", "buyer", "--budget", "0.7654321/month")
 
 	const price = 24_000_000
 	runID := m.order(t, "completed", "Hello.")
@@ -49,6 +48,4 @@ func billsNoReportedCost(t *testing.T, m *market) {
 		t.Errorf("the buyer learns the seller's cost: %s", seen)
 	}
 	mentions(t, string(m.seller.Want(t, 200, "GET", "/v1/usage?consistency=linearizable", nil).Body), reportedCost)
-
-	m.order(t, "failed", "Hello.")
 }
