@@ -49,8 +49,13 @@ func TestHub_ReadersAtAnyMoment(t *testing.T) {
 			wg.Go(func() {
 				for n := 2; n <= last; {
 					to := min(n+rng.IntN(6), last)
+					if to == last {
+						// The hub keeps a new run, or one that begins an answer, even without readers. This ends that.
+						s.Jumped(0)
+					}
+
 					s.must(t, "run_1", n, to, to == last)
-					if rng.IntN(4) == 0 {
+					if to < last && rng.IntN(4) == 0 {
 						s.hub.Delta(event.Delta{TenantID: head.TenantID, RunID: "run_1", Text: "piece", After: uint64(to)})
 					}
 					if rng.IntN(20) == 0 {
