@@ -45,7 +45,8 @@ func (f *routeFlags) add(a *cli.App, cmd *cobra.Command) {
 	flags.BoolVar(&f.restoreValues, "restore-values", false, cli.RestoreValuesUsage)
 	flags.BoolVar(&f.adoptTimeout, "adopt-timeout", false,
 		"give runs without a timeout the time limit of the peer's agent")
-	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
+	flags.DurationVar(&f.lostAfter, "lost-after", 0,
+		"how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
 	flags.DurationVar(&f.maxHold, "max-hold", 0,
 		"how long a run that no peer has accepted waits while no target is reachable, 1s to 24h; 0 waits for its deadline")
 	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
