@@ -95,7 +95,10 @@ type journalEvent struct {
 			OutputTokens int64 `json:"output_tokens"`
 			Estimated    bool  `json:"estimated"`
 		}
-		Error        struct{ Code, Message string }
+		Error struct {
+			Code, Message string
+			Retryable     bool
+		}
 		AutoApproved bool `json:"auto_approved"`
 	} `json:"payload"`
 }

@@ -27,7 +27,7 @@ type modelAnswer struct {
 	// input and output are the tokens that the model has reported, or the words that it has streamed
 	// before it was stopped.
 	input, output int64
-	// failed says that the model was unavailable or broke off, and complete that it has answered.
+	// failed says that the model was unavailable, broke off or was silent, and complete that it has answered.
 	failed, complete bool
 }
 
@@ -77,6 +77,9 @@ func (o *org) models() []model.Provider {
 func (m loggingModel) Chat(
 	ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error,
 ) (*model.ChatResponse, error) {
+	req, reminded := withoutReminder(req)
+	m.org.w.checkReminder(req.Messages, reminded)
+
 	if err := m.limitTokens(name, req); err != nil { // not logged: the node repeats it within the same call
 		return nil, err
 	}
@@ -88,9 +91,19 @@ func (m loggingModel) Chat(
 			return sink(d)
 		}
 	}
-	resp, err := m.limitedChat(ctx, name, req, counting)
+
+	var err error
+	resp := emptyAnswer(req.Messages, reminded)
+	silent := resp != nil
+	if !silent {
+		resp, err = m.limitedChat(ctx, name, req, counting)
+	}
+
 	a.complete, a.failed = err == nil, fault.Is(err, fault.Unavailable) || fault.Is(err, fault.RateLimited)
-	if resp != nil && a.failed {
+	if silent {
+		a.failed = true
+		a.input = resp.Usage.InputTokens
+	} else if resp != nil && a.failed {
 		resp.Usage, resp.FinishReason, a.output = nil, "", 0
 	} else if reachedReducedLimit(req, resp) {
 		a.failed = true
