@@ -3,13 +3,17 @@
 package lifecycle_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
@@ -193,7 +197,7 @@ func (u *unluckyUser) playEpisode(number int, episode []mishap) {
 		<-time.After(wait)
 
 		checks := []func(){u.checkOthers, func() {
-			if got := u.places(u.own.party, 1, turn); counted < 3 && !slices.Equal(got, home) {
+			if got := u.places(u.own.party, 1, turn); !slices.Equal(got, home) && !u.mayMove(counted) {
 				u.w.t.Errorf("after %q: got bob's turn at %v, want %v", u.story, got, home)
 			}
 		}}
@@ -205,6 +209,39 @@ func (u *unluckyUser) playEpisode(number int, episode []mishap) {
 	for _, runID := range u.pending {
 		u.result(u.own.party, runID)
 	}
+}
+
+// mayMove reports whether three of ann's runs have failed in a way that counts. counted is how many were
+// meant to. Their retries can open the seller's circuit for her tenant, which then fails her other runs too.
+func (u *unluckyUser) mayMove(counted int) bool {
+	if counted == 0 || counted >= 3 {
+		return counted >= 3
+	}
+
+	failed := 0
+	for _, runID := range u.pending {
+		if u.metUnavailableModel(runID) {
+			failed++
+		}
+	}
+	return failed >= 3
+}
+
+// metUnavailableModel waits for the end of one of ann's runs, and reports whether its model was unavailable.
+func (u *unluckyUser) metUnavailableModel(runID string) (met bool) {
+	for frame, err := range u.own.Follow(u.w.ctx(), runID, 0) {
+		u.w.must(err)
+		if frame.Event == nil || frame.Event.Type != string(event.ModelCompleted) {
+			continue
+		}
+
+		var call payload.ModelCompleted
+		u.w.must(json.Unmarshal(frame.Event.Payload, &call))
+		if call.Error != nil && call.Error.Code == fault.Unavailable {
+			met = true
+		}
+	}
+	return met
 }
 
 func (u *unluckyUser) checkOthers() {
