@@ -42,26 +42,41 @@ func deleteTenant(d *draw) step {
 	}, "%s deletes its tenant", orgNames[org])
 }
 
-// cutOffByExecutor reports whether the next organisation has revoked its peering with o. To o it is
-// then only unreachable, so a deletion at o may wait for an hour, which is longer than a case.
+// cutOffByExecutor reports whether the next organisation has revoked its peering with o, or has
+// reattached it to another cluster. To o it is then only unreachable, so a deletion at o may wait for
+// an hour, which is longer than a case.
 func (o *org) cutOffByExecutor() bool {
 	executor := o.index + 1
-	return executor < len(o.w.orgs) && o.w.orgs[executor].revoked.tick != 0
+	if executor == len(o.w.orgs) {
+		return false
+	}
+
+	_, reattached := (*stateOf[originLost](o.w))[executor]
+	return reattached || o.w.orgs[executor].revoked.tick != 0
+}
+
+// listedDeletion returns the busy tenant's deletion from the list, which alone says what it waits for.
+// It is empty if the list can't be read.
+func (o *org) listedDeletion() client.TenantDeletion {
+	for deletion, err := range o.operator.TenantDeletions().All(o.w.ctx()) {
+		if err == nil && deletion.TenantID == busyTenantID {
+			return deletion
+		}
+	}
+	return client.TenantDeletion{}
 }
 
 // deletionAwaitsOnlyExecutor reports whether the busy tenant's deletion says that it waits for nothing
 // but the next organisation, and for at most an hour.
 func (o *org) deletionAwaitsOnlyExecutor() bool {
-	for deletion, err := range o.operator.TenantDeletions().All(o.w.ctx()) {
-		if err != nil || deletion.TenantID != busyTenantID || len(deletion.WaitsFor) != 1 {
-			continue
-		}
-
-		runs := deletion.WaitsFor[0]
-		bounded := runs.Until != nil && runs.Until.Sub(deletion.RequestedAt) <= time.Hour
-		return runs.Peer == orgNames[o.index+1] && bounded
+	deletion := o.listedDeletion()
+	if len(deletion.WaitsFor) != 1 {
+		return false
 	}
-	return false
+
+	runs := deletion.WaitsFor[0]
+	bounded := runs.Until != nil && runs.Until.Sub(deletion.RequestedAt) <= time.Hour
+	return runs.Peer == orgNames[o.index+1] && bounded
 }
 
 func awaitDeletions(w *world) (done bool) {
@@ -81,7 +96,8 @@ func awaitDeletions(w *world) (done bool) {
 
 		// Its runs may have to reach their deadlines, if their executor can't be told.
 		if done = false; w.late(o.deletion.time, 5*time.Minute) {
-			w.violate("a tenant's deletion ends", "at %s it is %s (%v)", o.name, toJSON(deletion), err)
+			w.violate("a tenant's deletion ends", "at %s it is %s (%v), and waits for %v",
+				o.name, toJSON(deletion), err, o.listedDeletion().WaitsFor)
 		}
 	}
 	return done
