@@ -214,8 +214,11 @@ func (u *unluckyUser) playEpisode(number int, episode []mishap) {
 // mayMove reports whether three of ann's runs have failed in a way that counts. counted is how many were
 // meant to. Their retries can open the seller's circuit for her tenant, which then fails her other runs too.
 func (u *unluckyUser) mayMove(counted int) bool {
-	if counted == 0 || counted >= 3 {
-		return counted >= 3
+	if counted >= 3 {
+		return true
+	}
+	if counted == 0 {
+		return false
 	}
 
 	failed := 0
