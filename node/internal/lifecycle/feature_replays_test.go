@@ -90,12 +90,25 @@ func checkReplayWrites(w *world, c change) {
 	if r == nil {
 		return
 	}
-	part := strings.Split(c.key, "/")
-	own := part[0] != "tenant" && slices.Contains([]string{"queue", "lease", "session", "deadline"}, part[0]) ||
-		part[0] == "tenant" && (part[2] == "runs" && part[3] == r.id || slices.Contains([]string{"run-key", "reservation", "audit"}, part[2]))
-	if !own || c.org != r.org {
+
+	if !mayNameReplay(c.key, r.id) || c.org != r.org {
 		w.violate(noReplayEffect, "%s at %s names %v", c.key, c.org.name, r)
 	}
+}
+
+func mayNameReplay(key, runID string) bool {
+	part := strings.Split(key, "/")
+	if part[0] != "tenant" {
+		return slices.Contains([]string{"queue", "lease", "session", "deadline"}, part[0])
+	}
+
+	switch part[2] {
+	case "runs", "budget-slots": // like any run, it has a slot among those of its party
+		return part[3] == runID
+	case "run-key", "reservation", "audit":
+		return true
+	}
+	return false
 }
 
 func checkSourcesOutliveReplays(w *world) {
