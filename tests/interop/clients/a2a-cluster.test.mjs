@@ -18,11 +18,14 @@ test("an agent of another organisation", async () => {
 
 test("a stream whose node is killed", async () => {
   const client = await connect(key, card(first, "agt_echo"));
+  const message = say("/wait 8s\n/say still there"); // longer than an election: an ended task has no stream
   let id;
   await assert.rejects(async () => {
-    for await (const { payload } of client.sendMessageStream(say("/wait 3s\n/say still there"))) {
+    for await (const { payload } of client.sendMessageStream(message)) {
       if (payload.$case === "task") id = payload.value.id;
-      else process.kill(Number(pid), "SIGKILL"); // it is being worked on
+
+      // The task may be working from the first event on, and then the next one is its answer.
+      if (payload.value.status?.state === TaskState.TASK_STATE_WORKING) process.kill(Number(pid), "SIGKILL");
     }
   });
   const another = await connect(key, card(second, "agt_echo"));
