@@ -35,7 +35,10 @@ func (n *Network) NewOrg(organization string, count int, configure ...func(*node
 	for i := range count {
 		c.members = append(c.members, c.place(i))
 	}
+
 	c.members[0].start(true, "")
+	c.members[0].requireRunning()
+
 	ctx, cancel := context.WithTimeout(n.tb.Context(), bound)
 	defer cancel()
 	if count > 1 {
@@ -49,6 +52,11 @@ func (n *Network) NewOrg(organization string, count int, configure ...func(*node
 		}
 		wg.Wait()
 	}
+
+	for _, m := range c.members {
+		m.requireRunning()
+	}
+
 	c.WaitReady()
 	return c
 }

@@ -3,7 +3,6 @@ package nodetest
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"syscall"
@@ -41,8 +40,10 @@ type state struct {
 
 // NewNetwork returns a network without nodes. It is closed at the end of the test, after its nodes.
 func NewNetwork(tb testing.TB) *Network {
+	tb.Helper()
+
 	n := &Network{
-		tb: tb, subnet: fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(255)),
+		tb: tb, subnet: reserveSubnet(tb),
 		nodes: make(map[string]*Node), paths: make(map[path]state), changed: make(chan struct{}),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())

@@ -19,15 +19,6 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 )
 
-// The ports of every node; each node has its own address.
-const (
-	portAPI = 18420 + iota
-	portFederation
-	portCluster
-	portGossip
-	portAdmin
-)
-
 // Node is a node of a Cluster. It must not be stopped and started concurrently.
 type Node struct {
 	Name string // stack id
@@ -105,7 +96,12 @@ func (m *Node) Restart() {
 	m.c.tb.Helper()
 	m.Stop()
 	m.start(false, "")
-	if m.node == nil {
+	m.requireRunning()
+}
+
+// requireRunning ends the test if the node has failed to start. The cause is already reported by start.
+func (m *Node) requireRunning() {
+	if !m.running() {
 		m.c.tb.FailNow()
 	}
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // Free returns a port p such that p to p+n-1 are free on loopback, and stay this process's until it ends: a test must not take the ports
-// of a node that another one has just killed. They are below the range from which the kernel assigns ephemeral ports.
+// of a node that another one has just killed. They are below the range from which the kernel assigns ephemeral ports, and above
+// the fixed ports of node/nodetest.
 func Free(n int) (int, error) {
 	for range 200 {
 		p := 12000 + rand.IntN(18000/n)*n
