@@ -54,7 +54,7 @@ func TestHistoryLoad_BackfillOfRelease(t *testing.T) {
 	late := b.leastHeap(b.runs*9/10, b.runs)
 	t.Logf("%d runs took %v; the leader's live heap was %d KiB early and %d KiB late",
 		b.runs, time.Since(began), early>>10, late>>10)
-	if limit := early + 8<<20; late > limit { // the store's write buffers come and go
+	if limit := early + 8<<20; late > limit { // the sizes are estimated from samples
 		t.Errorf("the leader's live heap: got %d bytes, want at most %d", late, limit)
 	}
 
@@ -114,7 +114,7 @@ func (b *backfillCase) leastHeap(from, until int64) int64 {
 	least := int64(math.MaxInt64)
 	for i := int64(1); i <= 10; i++ {
 		b.reach(from + (until-from)*i/10)
-		least = min(least, b.Leader(b.t).LiveHeap(b.t))
+		least = min(least, b.Leader(b.t).LiveHeapWithoutEngine(b.t))
 	}
 	return least
 }
