@@ -27,6 +27,9 @@ const (
 	maxPriceFactor = 2
 )
 
+// ReasonExchanged is the reason in the error of a call whose model has a successor now.
+const ReasonExchanged = "model_exchanged"
+
 // errExchanged is the cause of a call's error if its model has a successor now.
 var errExchanged = errors.New("model: the automatic model was exchanged")
 
@@ -341,7 +344,7 @@ func (c *chatCall) exchangeRetired(ctx context.Context, m Info, failure error) e
 	}
 
 	exchanged := fault.New(fault.Unavailable, "The model backend %q has retired the model %q, and %q now serves in its place; retry.",
-		m.Backend, m.Model, successor).With("service", m.Backend).With("reason", "model_exchanged")
+		m.Backend, m.Model, successor).With("service", m.Backend).With("reason", ReasonExchanged)
 	return WithScope(exchanged.Because(errExchanged), ScopeRequest)
 }
 

@@ -83,6 +83,13 @@ func unreachable(e *payload.Error) bool {
 	return e != nil && (e.Code == fault.Unavailable || e.Code == fault.RateLimited) && e.Details["reason"] == nil
 }
 
+// countsAsAttempt reports whether a model's failure counts towards maxAttempts. An exchange doesn't,
+// because the next call goes to another model, which has just answered a probe.
+func countsAsAttempt(e *payload.Error) bool {
+	exchanged := e != nil && e.Details["reason"] == model.ReasonExchanged
+	return !exchanged && !unreachable(e)
+}
+
 // policyOutcome returns o as journals have it, or nil if no policy has decided.
 func policyOutcome(o *model.PolicyOutcome) *payload.PolicyOutcome {
 	if o.Decision == "" {

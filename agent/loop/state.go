@@ -321,7 +321,7 @@ func (s *State) foldAnswer(e *Entry, body *payload.ModelCompleted) {
 		default:
 			s.silent = s.silent || s.silentAfterTool(body.Error)
 			s.failures++
-			if !unreachable(body.Error) {
+			if countsAsAttempt(body.Error) {
 				s.faults++
 			}
 			s.waitUntil = e.At.Add(time.Duration(*body.RetryInMS) * time.Millisecond)

@@ -228,6 +228,8 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 	if s.plan.ForPartner && model.Overflows(in.Err) && err.Details["reason"] == nil {
 		body.Error = body.Error.With("reason", string(fault.ContextLengthExceeded))
 	}
+
+	lastAttempt := countsAsAttempt(body.Error) && s.faults+1 >= maxAttempts
 	switch {
 	case in.Interrupted && s.expired:
 		body.Error = s.plan.timedOut()
@@ -243,7 +245,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		body.RetryInMS = new(int64)
 	case answerDiscarded(body.Error), filledContext(body), s.withdrawSuspects(body):
 		body.RetryInMS = new(int64)
-	case !err.Code.Retryable() || !unreachable(body.Error) && s.faults+1 >= maxAttempts:
+	case !err.Code.Retryable() || lastAttempt:
 	default:
 		if pause := s.retryIn(in, err); in.Now.Add(pause).Before(s.plan.Deadline) {
 			body.RetryInMS = new(untilRecheck(pause, in.Err).Milliseconds())

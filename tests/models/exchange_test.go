@@ -22,6 +22,8 @@ type retiring struct {
 	retired []string
 	broken  string   // a model that answers with 503
 	probes  []string // the models that got the node's own question
+
+	fleeting []string // models that are retired as soon as they have answered
 }
 
 // startRetiring starts a service with these entries in its list. It answers with the model's name, and
@@ -54,6 +56,9 @@ func startRetiring(t *testing.T, models ...string) *retiring {
 			refuse(w, 503, "Try later.")
 		default:
 			completion(w, string(body), `"content":`+quote(name), "stop")
+			if slices.Contains(s.fleeting, name) {
+				s.retired = append(s.retired, name)
+			}
 		}
 	}))
 	t.Cleanup(server.Close)
@@ -87,6 +92,12 @@ func (s *retiring) retire(models ...string) {
 	defer s.mu.Unlock()
 	s.retired = models
 	s.probes = nil
+}
+
+func (s *retiring) retireAfterAnswer(models ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fleeting = models
 }
 
 func (s *retiring) probed() string {
@@ -309,6 +320,16 @@ func TestExchange(t *testing.T) {
 		connect(t, "", "old", "twice")
 		if run, _ := tn.Complete(t, "Hello.", nil); run.Str("run.output.text") != "twice" {
 			t.Errorf("%s", run.Body)
+		}
+	})
+
+	t.Run("exchanges don't use up a run's attempts", func(t *testing.T) {
+		s := connect(t, "", "old", "gone", "twice", "cheap")
+		s.retire("old")
+		s.retireAfterAnswer("gone", "twice")
+
+		if run, _ := tn.Complete(t, "Hello.", nil); run.Str("run.output.text") != "cheap" {
+			t.Errorf("got %s after the probes %q, want the answer of cheap", run.Body, s.probed())
 		}
 	})
 
