@@ -140,7 +140,8 @@ func checkChats(w *world) {
 				effective = append(effective, r)
 			}
 			undisturbed := w.disturbed.Add(recovery).Before(r.created.time) // a killed node can't tell that its client left
-			if r.final == "" && undisturbed && !c.abandoned.IsZero() && w.late(c.abandoned, chat.Grace+grace) {
+			overdue := !c.abandoned.IsZero() && w.late(w.cancelDue(r, c.abandoned.Add(chat.Grace)), grace)
+			if r.final == "" && undisturbed && overdue {
 				w.violate("a closed connection cancels its run", "%v goes on", r)
 			}
 		}

@@ -98,7 +98,7 @@ func (e edit) settled(w *world) bool {
 	}
 
 	undisturbed := w.disturbed.Add(recovery).Before(e.abandoned.created.time)
-	if undisturbed && w.late(replacement.created.time, grace) {
+	if undisturbed && w.late(w.cancelDue(e.abandoned, replacement.created.time), grace) {
 		w.violate("an edited message cancels its waiting run", "%v still waits", e.abandoned)
 	}
 	return false

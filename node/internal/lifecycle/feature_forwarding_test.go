@@ -86,7 +86,8 @@ func (w *world) pair(granted []*client.Grant, lostAfterMS int64) {
 	}
 }
 
-func (w *world) grant(org int, g *client.Grant) {
+// grant replaces an organisation's grant, and reports whether that was acknowledged.
+func (w *world) grant(org int, g *client.Grant) (acknowledged bool) {
 	exports := []client.Grant{}
 	if w.orgs[org].deleting { // a grant needs its tenant
 		g = nil
@@ -96,8 +97,10 @@ func (w *world) grant(org int, g *client.Grant) {
 	}
 	stateOf[grants](w)[org].change(w, g, func() error {
 		_, err := w.orgs[org].operator.PutExports(w.ctx(), peeringOf(org), exports)
+		acknowledged = err == nil
 		return err
 	})
+	return acknowledged
 }
 
 // executor draws an organisation that has a grant to give.
@@ -115,12 +118,33 @@ func suspendPeering(d *draw) step {
 	return newStep(func(w *world) {
 		operator, peeringID := w.orgs[side].operator, peeringOf(executor)
 		if _, err := operator.SuspendPeering(w.ctx(), peeringID); w.accepted(err) {
+			stateOf[suspensions](w).extend(time.Now().Add(pause))
 			w.after(pause, func() {
+				stateOf[suspensions](w).extend(time.Now())
 				_, err := operator.ResumePeering(w.ctx(), peeringID)
 				w.accepted(err)
 			})
 		}
 	}, "%s suspends %s for %v", orgNames[side], peeringOf(executor), pause)
+}
+
+// suspensions has the end of the latest suspension of a peering.
+type suspensions struct{ until time.Time }
+
+func (s *suspensions) extend(until time.Time) {
+	if until.After(s.until) {
+		s.until = until
+	}
+}
+
+// cancelDue returns from when a cancel that was requested at a time can end a run. A forwarded run ends
+// when its executor responds, and no call passes while a peering is suspended.
+func (w *world) cancelDue(r *modelRun, requested time.Time) time.Time {
+	reachable := stateOf[suspensions](w).until.Add(recovery)
+	if r.forwarded && reachable.After(requested) {
+		return reachable
+	}
+	return requested
 }
 
 // underGrant reports whether a run is here for another organisation, or below such a run.

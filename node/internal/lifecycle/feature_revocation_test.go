@@ -40,11 +40,19 @@ func revoke(d *draw) step {
 	g, pause := drawGrant(d), oneOf(d, 2*checkEvery, 10*checkEvery, 30*checkEvery)
 	return newStep(func(w *world) {
 		w.grant(org, nil)
-		w.after(pause, func() {
-			w.log("%s grants %s", orgNames[org], toJSON(g))
-			w.grant(org, g)
-		})
+		w.after(pause, func() { w.returnGrant(org, g) })
 	}, "%s withdraws its grant for %v", orgNames[org], pause)
+}
+
+// returnGrant ends a withdrawal, and tries again if a fault prevents that. Without a grant, the origin
+// can't report how its runs have ended, so their lines would stay open for 7 days.
+func (w *world) returnGrant(org int, g *client.Grant) {
+	w.log("%s grants %s", orgNames[org], toJSON(g))
+
+	acknowledged := w.grant(org, g)
+	if !acknowledged && !w.orgs[org].healthy() {
+		w.after(checkEvery, func() { w.returnGrant(org, g) })
+	}
 }
 
 func (w *world) revokeKey(index int) {
