@@ -42,11 +42,14 @@ func editMessage(d *draw) step {
 	chatID := fmt.Sprint("chat-", first.number)
 
 	return newStep(func(w *world) {
-		sendInChat(w, chatID, first)
+		sender := sendInChat(w, chatID, first)
 
 		w.after(5*time.Second, func() {
 			w.catchUp()
-			if r := w.rootOf(first); r != nil && r.waitsForPerson() {
+
+			// After a revocation, another principal sends the second message, and so has another chat.
+			sameSender := sender != nil && !sender.retired
+			if r := w.rootOf(first); sameSender && r != nil && r.waitsForPerson() {
 				state := stateOf[edits](w)
 				state.open = append(state.open, edit{replacement: second, abandoned: r, parked: r.parked})
 			}
@@ -55,11 +58,16 @@ func editMessage(d *draw) step {
 	}, "send %v in a chat, and edit it to %v", first, second)
 }
 
-func sendInChat(w *world, chatID string, r *request) {
-	if u, ok := w.user(r.origin, r.user); ok {
-		call := &chatCall{request: r, chatID: chatID}
-		w.after(20*time.Second, call.send(w, u, 0))
+// sendInChat returns the user who has sent the request, or nil if there is none.
+func sendInChat(w *world, chatID string, r *request) *user {
+	u, ok := w.user(r.origin, r.user)
+	if !ok {
+		return nil
 	}
+
+	call := &chatCall{request: r, chatID: chatID}
+	w.after(20*time.Second, call.send(w, u, 0))
+	return u
 }
 
 // rootOf returns the run that a request has created at its origin, or nil.
