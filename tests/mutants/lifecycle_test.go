@@ -90,6 +90,9 @@ var lifecycleBugs = []struct {
 	{"a tenant gets another's model account", "party it is meant for", "accounts", []edit{{
 		"model/prepare.go", `l.backendsFor(caller.Tenant, ref)`, `l.backends`,
 	}}},
+	{"a successor may cost any price", "price cap", "accounts,forwarding,retirements", []edit{{
+		"model/exchange.go", "price > maxPriceFactor*before", "price < 0 && before < 0",
+	}}},
 	{"embedding ignores the run's ruleset", "party it is meant for", "accounts,rulesets", []edit{{
 		"agent/memory/screen.go", `if s != nil {`, `if false {`,
 	}}},

@@ -72,6 +72,7 @@ func connectAccounts(w *world) {
 
 // accountRequest has the members of OpenAI's requests that an account reads.
 type accountRequest struct {
+	Model    string
 	Input    []string
 	Stream   bool
 	Salt     string `json:"cache_salt"`
@@ -116,6 +117,9 @@ func (a *accountRequest) chat(response http.ResponseWriter, r *http.Request) {
 				message.Content += part.Text
 			}
 		}
+		if message.Role == "user" {
+			message.Content = latestQuestion(message.Content)
+		}
 		request.Messages = append(request.Messages, message)
 	}
 	answer, err := builtin.New().Chat(r.Context(), builtin.Echo, request, nil)
@@ -138,4 +142,15 @@ func (a *accountRequest) chat(response http.ResponseWriter, r *http.Request) {
 		`"finish_reason":%q}],"usage":{"prompt_tokens":%d,"completion_tokens":%d}}`,
 		member, toJSON(answer.Message.Content), strings.Join(calls, ","),
 		answer.FinishReason, answer.Usage.InputTokens, answer.Usage.OutputTokens))
+}
+
+// latestQuestion returns what follows the node's last note in a user's message. The node joins an
+// unanswered turn with the next one, and the built-in model would follow the programs of both.
+func latestQuestion(text string) string {
+	const endOfNote = "]\n\n"
+
+	if i := strings.LastIndex(text, endOfNote); i >= 0 {
+		return text[i+len(endOfNote):]
+	}
+	return text
 }

@@ -39,6 +39,7 @@ var pinnedCases = []struct {
 	seed     uint64
 }{
 	{"accounts,chats,forwarding,clienttools", 1},
+	{"accounts,forwarding,retirements", 1},
 	{"accounts,rulesets,credentials,readers,traces", 1},
 	{"approvals", 2},
 	{"auto_approve", 1},

@@ -164,7 +164,9 @@ func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
 	response := httptest.NewRecorder()
 	if r.URL.Host != collectorHost {
 		p.org.w.observe(func(moment) { p.org.w.checkRemembered(p.org, body) })
-		serveAccount(response, r, body)
+		if !p.org.serveRetirements(response, r, body) {
+			serveAccount(response, r, body)
+		}
 	}
 	if err := cmp.Or(p.alive.Err(), r.Context().Err()); err != nil {
 		return nil, err

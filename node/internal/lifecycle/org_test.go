@@ -51,6 +51,8 @@ type org struct {
 	deletion moment // when that was certainly accepted
 	deleted  bool   // the deletion has ended
 
+	retiredEditions atomic.Int32 // the number of models that the busy tenant's account has retired
+
 	bucket   s3server.Bucket
 	database database
 }
