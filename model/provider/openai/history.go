@@ -25,7 +25,7 @@ type sentCall struct {
 	ID       string         `json:"id"`
 	Type     string         `json:"type"`
 	Function calledFunction `json:"function"`
-	More     Members        `json:",inline"`
+	More     Members        `json:",embed"`
 }
 
 type sentMessage struct {
@@ -36,7 +36,7 @@ type sentMessage struct {
 	ToolCalls  []sentCall `json:"tool_calls,omitempty"`
 	ToolCallID string     `json:"tool_call_id,omitempty"`
 	Prefix     bool       `json:"prefix,omitempty"`
-	More       Members    `json:",inline"`
+	More       Members    `json:",embed"`
 
 	text string
 }
