@@ -34,3 +34,20 @@ func TestMembers(t *testing.T) {
 		}
 	}
 }
+
+// Decoders refuse a text by this count, so punctuation in strings must not raise it.
+func TestCountValues(t *testing.T) {
+	const limit = 5
+	for text, want := range map[string]int{
+		``:                     0,
+		`"[{,},]"`:             1,
+		`{"a":1,"a":[]}`:       3,
+		`[{},{},{},{}]`:        5,
+		`[1,2,3,4,5,6,7,8,9]`:  limit + 1,
+		`[null,true,oops,1,2]`: 3,
+	} {
+		if got := rawjson.CountValues([]byte(text), limit); got != want {
+			t.Errorf("CountValues(%s) = %d, want %d", text, got, want)
+		}
+	}
+}

@@ -96,6 +96,24 @@ func Deeper(raw []byte, limit int) bool {
 	return false
 }
 
+// CountValues returns the number of objects, arrays and scalars in the first value of raw, up to a
+// syntax error. Counting stops at limit + 1. A decoder's memory follows this number more than the
+// length of the text: "{}," has three bytes, and may become a struct of hundreds.
+func CountValues(raw []byte, limit int) int {
+	count := 0
+	for token := range Tokens(raw) {
+		if token.Name || token.Kind == '}' || token.Kind == ']' {
+			continue
+		}
+
+		count++
+		if count > limit {
+			break
+		}
+	}
+	return count
+}
+
 // ErrNoObject means that a text doesn't begin with a valid JSON object.
 var ErrNoObject = errors.New("rawjson: not a JSON object")
 
