@@ -173,3 +173,13 @@ func (s *Store) CompactedBytes() uint64 {
 	defer st.release()
 	return st.db.Metrics().Total().TableBytesCompacted
 }
+
+// Waiting returns how many commands wait for this member's writer, or for their way to the leader.
+func (s *Store) Waiting() int {
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	s.leader.mu.Lock()
+	defer s.leader.mu.Unlock()
+
+	return len(s.queue.proposals) + len(s.queue.urgent) + len(s.leader.waiting)
+}

@@ -80,6 +80,9 @@ type Options struct {
 	ReserveBytes int64
 	// Essential reports whether commands of a kind are taken below DiskFloorBytes too; nil means that none are.
 	Essential func(kind string) bool
+	// Urgent reports whether commands of a kind overtake those that wait, here and at the leader; nil
+	// means that none do. Urgent commands must be few and small.
+	Urgent func(kind string) bool
 	// HasRoom reports whether the disk of another server is above its floor, so that it can take over from a leader whose disk
 	// is not; nil means that all are.
 	HasRoom func(serverID string) bool
@@ -155,6 +158,9 @@ func (o Options) withDefaults() (Options, error) {
 	o.OpenFiles = cmp.Or(o.OpenFiles, 512)
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Urgent == nil {
+		o.Urgent = func(string) bool { return false }
 	}
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Fatal == nil {

@@ -102,7 +102,7 @@ func (s *Store) proposeOnce(p *proposal) (outcome, error) {
 // clientFor returns the client that takes p to the leader.
 func (s *Store) clientFor(p *proposal) *leaderClient {
 	if !p.isIndexQuery() {
-		return &s.leader
+		return pick(s.o.Urgent(p.cmd.Kind), &s.urgent, &s.leader)
 	}
 	return pick(p.cmd.Kind == pacedIndexKind, &s.pacedQueries, &s.queries)
 }
@@ -120,7 +120,7 @@ func (s *Store) submit(p *proposal) (submitted bool, err error) {
 	if err := s.checkRoom(p); err != nil && s.queue.isOpen() {
 		return false, err
 	}
-	return s.queue.submit(p), nil
+	return s.queue.submit(p, s.o.Urgent(p.cmd.Kind)), nil
 }
 
 // checkRoom rejects a command that isn't essential while this disk is below its floor, or those that a

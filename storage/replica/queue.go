@@ -47,18 +47,23 @@ type queue struct {
 	mu        sync.Mutex
 	open      bool
 	proposals []*proposal
+	urgent    []*proposal   // overtake the others, also those that the writer has taken already
 	wake      chan struct{} // capacity 1
 }
 
 // submit passes p to the writer. It returns false if this node has no active writer.
-func (q *queue) submit(p *proposal) bool {
+func (q *queue) submit(p *proposal, urgent bool) bool {
 	q.mu.Lock()
 	if !q.open {
 		q.mu.Unlock()
 		return false
 	}
-	q.proposals = append(q.proposals, p)
-	first := len(q.proposals) == 1
+	if urgent {
+		q.urgent = append(q.urgent, p)
+	} else {
+		q.proposals = append(q.proposals, p)
+	}
+	first := len(q.proposals)+len(q.urgent) == 1
 	q.mu.Unlock()
 	if first {
 		retry.Signal(q.wake)
@@ -78,6 +83,21 @@ func (q *queue) next(into []*proposal) []*proposal {
 	return into
 }
 
+// urgentFirst returns the urgent proposals, followed by those that the writer has taken.
+func (q *queue) urgentFirst(taken []*proposal) []*proposal {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if len(q.urgent) == 0 {
+		return taken
+	}
+
+	all := append(q.urgent, taken...)
+	clear(taken) // the writer's buffer must not keep their arguments alive
+	q.urgent = nil
+	return all
+}
+
 func (q *queue) isOpen() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -87,7 +107,7 @@ func (q *queue) isOpen() bool {
 func (q *queue) empty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.proposals) == 0
+	return len(q.proposals)+len(q.urgent) == 0
 }
 
 func (q *queue) setOpen(open bool) {

@@ -64,6 +64,7 @@ type Store struct {
 	leaderChanged broadcaster   // signals a change of leadership
 	leading       atomic.Uint64 // term in which this node is the writer; 0 if it isn't
 
+	urgent        leaderClient  // commands that Options.Urgent selects
 	queries       leaderClient  // index queries, which must not wait behind commands
 	pacedQueries  leaderClient  // those for callers without a known credential
 	barrierIndex  atomic.Uint64 // commit index at the start of this node's latest leadership
@@ -210,6 +211,7 @@ func (s *Store) Close() error {
 	var err error
 	if s.started.Load() {
 		s.leader.close()
+		s.urgent.close()
 		s.queries.close()
 		s.pacedQueries.close()
 		select { // pending commands may still succeed if the quorum responds

@@ -42,6 +42,7 @@ func (l *leadership) run(leads <-chan bool) error {
 			l.buffer = l.s.queue.next(l.buffer[:0])
 			l.proposals = l.buffer
 		}
+		l.proposals = l.s.queue.urgentFirst(l.proposals)
 		if len(l.proposals) == 0 {
 			select {
 			case <-l.s.queue.wake:
@@ -146,6 +147,7 @@ func (l *leadership) propose(g *group, data []byte) error {
 // close returns what this node can no longer evaluate to the callers, who try again with the next leader.
 func (l *leadership) close() {
 	l.s.queue.setOpen(false)
+	l.proposals = l.s.queue.urgentFirst(l.proposals)
 	for rest := append(l.proposals, l.s.queue.next(nil)...); len(rest) > 0; rest = l.s.queue.next(nil) {
 		for _, p := range rest {
 			p.complete(outcome{retry: true})
