@@ -13,11 +13,13 @@ const (
 	// pause is the shortest interruption that doesn't count as running time. Shorter ones are normal on a busy machine.
 	pause = 5 * every
 	// suspension is the shortest pause that Resumed reports.
-	suspension = 5 * time.Second
+	suspension = time.Second
+	// catchUp is how long a process gets after such a pause to read what has arrived meanwhile.
+	catchUp = 2 * time.Second
 )
 
 // Clock is a clock that stands still while the process is stopped: by a signal, together with its virtual machine, or because the
-// machine is suspended. It is safe for concurrent use.
+// machine is suspended. It is safe for concurrent use. A nil Clock notices no pause.
 type Clock struct {
 	stop chan struct{}
 	done chan struct{}
@@ -58,6 +60,10 @@ func (c *Clock) run() {
 // Now returns the time, less all pauses of the process since the clock was created. Only the difference of two readings has a
 // meaning.
 func (c *Clock) Now() time.Time {
+	if c == nil {
+		return time.Now()
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -72,10 +78,28 @@ func (c *Clock) Now() time.Time {
 	return now.Add(-c.paused)
 }
 
-// Resumed returns when the process went on after its last pause of more than five seconds, or the zero time if there was none.
+// Resumed returns when the process went on after its last pause of more than a second, or the zero time if there was none.
 func (c *Clock) Resumed() time.Time {
+	if c == nil {
+		return time.Time{}
+	}
+
 	c.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.resumed
+}
+
+// CatchingUp returns how much longer the process gets to read what has arrived during its last pause.
+// Nothing should time out before that.
+func (c *Clock) CatchingUp() time.Duration {
+	return max(time.Until(c.Resumed().Add(catchUp)), 0)
+}
+
+// realTime returns when Now will return t, unless the process pauses again.
+func (c *Clock) realTime(t time.Time) time.Time {
+	c.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return t.Add(c.paused)
 }
