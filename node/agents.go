@@ -178,7 +178,7 @@ func (n *Node) openOutsideAgents(withOAuth func(*agent.Tool) (tool.Doer, error))
 	}
 
 	n.w.outsideTasks = clusterAgents{n: n, own: storedAgents{kind: kind, seal: n.toolSeal()}}
-	poller := reconcile.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, n.w.outsideTasks, n.log.Named("run"))
+	poller := reconcile.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, n.w.outsideTasks, n.w.running, n.log.Named("run"))
 	n.down.close("tasks of outside agents", poller.Close)
 	return kind
 }
@@ -275,7 +275,8 @@ func (n *Node) openRuns() {
 			CheckOutputSchema: n.checkOutputSchema,
 		},
 		StillServed: n.stillServed,
-		Resumed:     w.running.Resumed,
+		Clock:       w.running,
+		OwnSession:  w.sessions.Renews,
 		Logger:      n.log.Named("run"),
 	})
 	n.down.close("runs", w.runs.Close)
@@ -344,6 +345,7 @@ func (n *Node) openLoop() {
 		Logger:    n.log.Named("loop"),
 		Memory:    w.runMemory,
 		Unstarted: w.sessions.Unstarted(),
+		Clock:     w.running,
 	})
 }
 

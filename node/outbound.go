@@ -46,7 +46,11 @@ func (n *Node) openOutside(context.Context) error {
 	tools.Allow, tools.Setting = allowed, "--tool-networks ("+EnvName("tool-networks")+")"
 	webhooks := tools
 	webhooks.Policy = n.outboundFor(drill.Webhooks)
-	tools.Timeout, webhooks.MaxRedirects = tool.MaxTimeout, -1
+	webhooks.MaxRedirects = -1
+
+	// Each call has a timeout of its own, against which a pause of the process doesn't count.
+	fetch.Timeout = tool.MaxTimeout
+	tools.Timeout = tool.MaxTimeout
 
 	fetchClient, toolClient, webhookClient := safehttp.New(fetch), safehttp.New(tools), safehttp.New(webhooks)
 	n.down.close("requests of models", fetchClient.Close)

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/toolseal"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/registry"
@@ -45,6 +46,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		Dir: n.dir.Store(), ServerID: who.ServerID, ClusterID: who.ClusterID, Registry: n.w.commands.registry,
 		Bootstrap: !there && !who.Joined, Stream: n.cluster.transport.Stream(), Forward: &n.cluster, Fast: n.o.Timing == "fast", DiskFloorBytes: int64(n.o.DiskFloor), Logger: n.log,
 		ReserveBytes: int64(n.o.DiskFloor / 2), Essential: essential,
+		Urgent:     func(kind string) bool { return kind == queue.RenewCommand },
 		HasRoom:    func(serverID string) bool { return n.cluster.membership.HasRoom(serverID) }, // opened before the store starts
 		Room:       func(serverID string) (int64, bool) { return n.cluster.membership.Room(serverID) },
 		OthersFull: func() bool { return n.cluster.membership.OthersFull() },

@@ -16,6 +16,8 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/tenancy/budget"
 )
 
@@ -35,7 +37,10 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 	if err := w.valid(); err != nil {
 		return Outcome{}, err
 	}
-	ctx, callID, in := w.ctx, action.Requested.CallID, w.invocation(action.Tool, action.Requested.Input)
+	ctx := w.interruptible
+	deadline := w.work.Deadline
+	callID := action.Requested.CallID
+	in := w.invocation(action.Tool, action.Requested.Input)
 	in.EffectID, in.Traceparent = action.EffectID, event.WithSpan(w.work.Traceparent, action.Span)
 	in.Question, in.Answer, in.Exchange = action.Question, action.Answer, new(action.Exchange)
 	in.Timeout, in.Screen = time.Duration(action.Requested.TimeoutMS)*time.Millisecond, w.screen(action.Restored)
@@ -43,12 +48,11 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		ctx = a2a.WithSharedErrors(ctx)
 	}
 
-	leases, lease := w.r.o.Leases, w.lease
-	in.MayRetry = func() bool { return leases.Valid(lease) == nil } // or another node has the run
+	in.MayRetry = func() bool { return w.valid() == nil } // or another node has the run
 	if byRule := w.state.plan.Approvals.ByRule; byRule != nil && action.Requested.AutoApproved {
 		t := in.Tool
 		input := in.Input
-		in.MayRetry = func() bool { return leases.Valid(lease) == nil && byRule(t, input) }
+		in.MayRetry = func() bool { return w.valid() == nil && byRule(t, input) }
 	}
 
 	moves := false
@@ -69,7 +73,10 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 			w.results <- &result
 		}()
 		spender := budget.Spender{UserID: caller.UserID, AgentID: caller.AgentID, Exempt: caller.Exempt, BuyerID: caller.BuyerID}
-		result = w.invoke(budget.WithSpender(ctx, spender), in)
+		bounded, cancel := running.WithDeadline(budget.WithSpender(ctx, spender), deadline)
+		defer cancel()
+
+		result = w.invoke(bounded, in)
 		result.Moves = moves
 		if result.Err == nil && len(result.Output) > 0 { // before the journal has it, which a partner may read
 			if result.Err = deniedOutput(checkOutput, result.Output); result.Err != nil {
@@ -108,6 +115,8 @@ func isInternalFailure(ctx context.Context, err error) bool {
 // await waits for the next result of a tool call, or whatever else ends the action.
 func (w *worker) await(action *Action) Outcome {
 	if action.Interrupt {
+		// The deadline may have passed during a pause, in which responses have arrived.
+		retry.Wait(w.interruptible, nil, w.r.o.Clock.CatchingUp())
 		w.interrupt(errEnding)
 	}
 	var until <-chan time.Time

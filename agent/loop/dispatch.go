@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/capacity"
@@ -24,8 +22,7 @@ const (
 	// takes longer waits for a backend, and must not delay other runs.
 	slowPrepare = 50 * time.Millisecond
 	// maxWrites limits the appends that the workers have in the store at a time, and maxReports
-	// their reports on lost leases. The renewal of the session waits behind them, and must not
-	// expire however many runs there are.
+	// their reports on lost leases. Requests wait behind them, however many runs there are.
 	maxWrites  = 256
 	maxReports = 64
 	// declineDelay gives the store time to learn the lower capacity, or it would return a declined
@@ -100,9 +97,7 @@ func (r *Runtime) decline(lease run.Lease) {
 	retry.Wait(r.accepting, nil, declineDelay)
 	w := &worker{r: r, lease: lease}
 	w.report() // first, so that this lease doesn't count as an attempt without progress
-	if err := w.persist(func() error { return w.end(Action{Release: true}) }); err != nil {
-		w.log().Warn("failed to return run to the queue", zap.Error(err))
-	}
+	w.returnToQueue()
 }
 
 // reportUnstarted keeps leases that no worker has had from counting as attempts without progress.

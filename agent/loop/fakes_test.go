@@ -274,7 +274,7 @@ func (h *fakeNode) Subscribe(signal func(tenantID, runID string)) (stop func()) 
 	return func() {}
 }
 
-func (h *fakeNode) Valid(l queue.Lease) error {
+func (h *fakeNode) Valid(_ context.Context, l queue.Lease) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.runs[l.RunID].epoch != l.Epoch {

@@ -44,6 +44,15 @@ func (w *worker) report() {
 	}
 }
 
+// returnToQueue releases the run. It outlasts an outage of the store, because the session may do so
+// too, and the run would then stay leased without a worker.
+func (w *worker) returnToQueue() {
+	err := w.persist(func() error { return w.end(Action{Release: true}) })
+	if err != nil {
+		w.log().Warn("failed to return run to the queue", zap.Error(err))
+	}
+}
+
 // end releases a run that is left unfinished.
 func (w *worker) end(effect Action) error {
 	if !effect.Release {

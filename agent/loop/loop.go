@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/tenancy"
@@ -75,8 +76,9 @@ type Leases interface {
 	// Subscribe registers signal until stop is called. signal is called when the local copy of a leased run's journal contains a
 	// cancel request, and when a lease is lost. It must return immediately.
 	Subscribe(signal func(tenantID, runID string)) (stop func())
-	// Valid returns an error if another node may hold l by now. It is called right before each side effect.
-	Valid(l queue.Lease) error
+	// Valid is called right before each side effect. It blocks while another node may hold l, and
+	// returns an error if l is lost or ctx ends first.
+	Valid(ctx context.Context, l queue.Lease) error
 }
 
 var _ Leases = (*queue.Sessions)(nil)
@@ -166,6 +168,8 @@ type Options struct {
 	Memory  *capacity.Budget
 	// Unstarted delivers leases that were lost before a worker had them. It may be nil.
 	Unstarted <-chan []queue.Lease
+	// Clock keeps a pause of the process from counting against tool calls. It may be nil.
+	Clock *running.Clock
 	// Observer may be nil.
 	Observer Observer
 	// Logger may be nil.
@@ -212,7 +216,7 @@ func New(o Options) *Runtime {
 	o.Runs = throttledRuns{Runs: o.Runs, writes: make(semaphore, maxWrites), reports: make(semaphore, maxReports)}
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Runtime{o: o, log: o.Logger, src: NewSource(), slots: slots, running: make(map[runKey]*worker)}
-	r.ctx, r.cancel = context.WithCancelCause(context.Background())
+	r.ctx, r.cancel = context.WithCancelCause(running.NewContext(context.Background(), o.Clock))
 	r.accepting, r.stopAccepting = context.WithCancel(r.ctx)
 	return r
 }

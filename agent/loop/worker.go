@@ -16,12 +16,17 @@ import (
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 // grace is how long after a run's deadline its worker keeps trying to record the end.
 const grace = 30 * time.Second
+
+// leavingPatience is how long a worker of a node that shuts down waits for an overdue renewal. The
+// last member of a cluster has no quorum for it.
+const leavingPatience = 2 * time.Second
 
 // worker executes one run under one lease.
 type worker struct {
@@ -45,10 +50,11 @@ type worker struct {
 	pause    pause
 	signaled atomic.Bool // the lease was lost, or the journal has a cancel request that hasn't been read
 
-	mu    sync.Mutex
-	ctx   context.Context // of the current side effect; ends at the deadline or when interrupted
-	cut   context.CancelCauseFunc
-	ended context.CancelFunc
+	mu            sync.Mutex
+	interruptible context.Context // ends when the current side effects are interrupted
+	ctx           context.Context // ends with interruptible, or at the deadline
+	cut           context.CancelCauseFunc
+	ended         context.CancelFunc
 
 	calls   sync.WaitGroup // of tools
 	results chan *Outcome
@@ -87,9 +93,7 @@ func (r *Runtime) work(lease run.Lease, memory *capacity.Account) {
 		w.report()
 	default:
 		w.log().Warn("run interrupted by an error; returning the run to the queue", zap.Error(err))
-		if err := w.end(Action{Release: true}); err != nil {
-			w.log().Warn("failed to return run to the queue", zap.Error(err))
-		}
+		w.returnToQueue()
 		w.report()
 	}
 }
@@ -102,9 +106,17 @@ func (w *worker) signal() {
 	w.cut(errSignaled)
 }
 
-// valid returns errGone if another worker may hold the lease.
+// valid waits while another worker may hold the lease, and returns errGone if the lease is lost. Tool
+// calls in progress go on meanwhile.
 func (w *worker) valid() error {
-	if w.r.o.Leases.Valid(w.lease) != nil {
+	err := w.r.o.Leases.Valid(w.r.accepting, w.lease)
+	if errors.Is(err, context.Canceled) {
+		ctx, cancel := running.WithTimeout(w.r.ctx, leavingPatience)
+		defer cancel()
+		err = w.r.o.Leases.Valid(ctx, w.lease)
+	}
+
+	if err != nil {
 		return errGone
 	}
 	return nil
@@ -154,6 +166,7 @@ func (w *worker) renewLocked(deadline time.Time) {
 		w.cut(nil)
 	}
 	ctx, cut := context.WithCancelCause(connlimit.WithOwner(w.r.ctx, w.lease.TenantID))
+	w.interruptible = ctx
 	w.ctx, w.cut, w.ended = ctx, cut, func() {}
 	if !deadline.IsZero() {
 		w.ctx, w.ended = context.WithDeadline(ctx, deadline)
@@ -200,6 +213,9 @@ func (w *worker) input(in Outcome) Outcome {
 	in.Now = time.Now()
 	in.Signaled = w.signaled.Load()
 	in.Expired = errors.Is(w.ctx.Err(), context.DeadlineExceeded)
+	if w.work != nil && !in.Now.Before(w.work.Deadline) { // a tool call's timer may fire before that of w.ctx
+		in.Expired = true
+	}
 	in.Leaving = in.Leaving || w.r.accepting.Err() != nil
 	return in
 }

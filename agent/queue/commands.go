@@ -11,6 +11,10 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+// RenewCommand is the kind of the command that renews a session. A store should evaluate it ahead of
+// other commands, because workers wait while it is overdue.
+const RenewCommand = "session.renew"
+
 // Commands are the commands that change sessions.
 type Commands struct {
 	open  storage.Call[openArgs, struct{}]
@@ -31,7 +35,7 @@ func Define(reg *storage.Registry) *Commands {
 	tenancy.Platform.Declare(reg, sessionKeys+"{session}", currentKeys+"{stack}", formerKeys+"{stack}")
 	return &Commands{
 		open:  storage.Define(reg, "session.open", open),
-		renew: storage.Define(reg, "session.renew", renew),
+		renew: storage.Define(reg, RenewCommand, renew),
 		end:   storage.Define(reg, "session.end", end),
 	}
 }

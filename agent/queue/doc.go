@@ -7,7 +7,8 @@
 // work on a run only when the lease appears in its own copy of the store.
 //
 // Sessions is the node's side: it opens and renews the session, passes each lease to one worker, and tells
-// the worker when to stop. SessionExpirer is the leader's side: it ends the sessions of nodes that no longer respond.
+// the worker when to wait and when to stop. SessionExpirer is the leader's side: it ends the sessions of nodes that no
+// longer respond.
 //
 // The package does not know what a run is. Package run decides when a run is queued, leased or reclaimed, within the
 // same command.

@@ -19,14 +19,18 @@ const minGrace = 2 * time.Second
 
 // SessionExpirer ends the sessions of silent nodes while this node leads. A session ends one TTL after this node applied its last
 // renewal, but not before this node has led for two seconds and for two renewal intervals: sessions that could not renew because
-// there was no leader must not be ended for it.
+// there was no leader must not be ended for it. For the same reason, time during which this process
+// was paused doesn't count. The leader's own session never ends by silence, because its node is alive.
 type SessionExpirer struct {
 	store    storage.Store
 	commands *Commands
 	changed  func()
+	own      func(sessionID string) bool
+	now      func() time.Time
 	log      *zap.Logger
 	stop     func()
 	task     *leader.Task
+	began    time.Time // of the leadership; only the task uses it
 
 	mu       sync.Mutex
 	sessions map[string]lastSeen
@@ -35,7 +39,7 @@ type SessionExpirer struct {
 // lastSeen is what this node last saw of a session.
 type lastSeen struct {
 	renewals uint64
-	at       time.Time // by this node's monotonic clock
+	at       time.Time // by ExpirerOptions.Now
 	ttl      time.Duration
 	workers  int
 }
@@ -47,7 +51,11 @@ type ExpirerOptions struct {
 	// Changed, if set, is called at every node when a session has ended, is drained or can accept more runs than before, and when
 	// the store was replaced. The store's applier may be the caller, so it must return immediately.
 	Changed func()
-	Logger  *zap.Logger
+	// Own, if set, is Sessions.Renews of this process.
+	Own func(sessionID string) bool
+	// Now returns a time that stands still while this process is paused; nil means time.Now.
+	Now    func() time.Time
+	Logger *zap.Logger
 }
 
 // NewSessionExpirer returns a SessionExpirer that starts watching immediately and ends sessions while this node leads. It must be created before
@@ -57,11 +65,20 @@ func NewSessionExpirer(o ExpirerOptions) *SessionExpirer {
 	if o.Changed == nil {
 		o.Changed = func() {}
 	}
+	if o.Own == nil {
+		o.Own = func(string) bool { return false }
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	w := &SessionExpirer{
-		store: o.Store, commands: o.Commands, changed: o.Changed, log: o.Logger,
+		store: o.Store, commands: o.Commands, changed: o.Changed, own: o.Own, now: o.Now, log: o.Logger,
 		sessions: make(map[string]lastSeen),
 	}
-	w.task = leader.Start(leader.Options{Store: o.Store, Name: "session_expiry", Pass: w.pass, MaxBackoff: minTTL / 4, Logger: o.Logger})
+	w.task = leader.Start(leader.Options{
+		Store: o.Store, Name: "session_expiry", Pass: w.pass, MaxBackoff: minTTL / 4, Logger: o.Logger,
+		Begin: func() { w.began = w.now() },
+	})
 	w.stop = o.Store.Watch(sessionKeys, w)
 	return w
 }
@@ -111,7 +128,7 @@ func (w *SessionExpirer) observe(s *Session) (unknown bool) {
 		if s.Workers > known.workers || drained {
 			w.changed()
 		}
-		w.sessions[s.ID] = lastSeen{renewals: s.Renewals, at: time.Now(), ttl: s.TTL, workers: s.Workers}
+		w.sessions[s.ID] = lastSeen{renewals: s.Renewals, at: w.now(), ttl: s.TTL, workers: s.Workers}
 	}
 	return !ok
 }
@@ -134,9 +151,11 @@ func (w *SessionExpirer) Jumped(uint64) {
 func (w *SessionExpirer) pass(ctx context.Context) (next time.Duration, err error) {
 	next, err = leader.Idle, w.load(ctx)
 	for id, h := range w.snapshot() {
-		left := time.Until(h.expiry(w.task.Began()))
+		left := h.expiry(w.began).Sub(w.now())
 		if left <= 0 {
-			err = errors.Join(err, w.end(ctx, id, h))
+			if !w.own(id) {
+				err = errors.Join(err, w.end(ctx, id, h))
+			}
 			left = h.ttl / 10 // if it has just renewed, the watch is about to report that
 		}
 		next = min(next, left)

@@ -170,7 +170,7 @@ func (s *Sessions) deliver(ctx context.Context, to *leaseQueue) {
 func (s *Sessions) next(from *leaseQueue) *heldLease {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.open && !s.expired && len(from.pending) > 0 {
+	for s.open && len(from.pending) > 0 {
 		h := from.pending[0]
 		from.pending = from.pending[1:]
 		s.checkBacklog()

@@ -73,24 +73,27 @@ func (s *Sessions) setDuplicated(there bool) {
 
 // begin opens a new session. It returns false if ctx has ended.
 func (s *Sessions) begin(ctx context.Context) bool {
-	session, failures := s.replace(), zaplog.NewLimiter(time.Minute)
+	session := s.replace()
+	firstSent := s.moment() // a repeated command doesn't renew the session that an earlier one has opened
+	failures := zaplog.NewLimiter(time.Minute)
 	for ctx.Err() == nil {
-		sent := s.moment()
 		ask, cancel := context.WithTimeout(ctx, s.validity())
 		err := s.commands.Open(ask, s.store, Session{ID: session, StackID: s.stackID, Region: s.region, Workers: s.capacity(), TTL: s.ttl})
 		cancel()
 		switch {
-		case err == nil && s.moment().since(sent) < s.validity():
+		case err == nil:
 			s.mu.Lock()
-			s.open, s.expired, s.renewed = true, false, sent
+			s.open = true
+			s.recordRenewal(firstSent)
 			s.checkBacklog()
 			s.mu.Unlock()
 			retry.Signal(s.out.wake)
 			retry.Signal(s.relays.wake)
 			s.log.Info("node registered with the cluster as a worker", zap.String("session_id", session), zap.Duration("ttl", s.ttl))
 			return true
-		case err == nil, fault.Is(err, fault.Conflict): // the session may have ended before the response arrived
+		case fault.Is(err, fault.Conflict): // the session has ended before a response arrived
 			session = s.replace()
+			firstSent = s.moment()
 			continue
 		}
 		if _, ok := failures.Allow(""); ok && ctx.Err() == nil {
@@ -130,14 +133,14 @@ func (s *Sessions) capacity() int {
 	return s.published
 }
 
-// errExpired ends a session that this node could not renew in time. The session is abandoned even if the store still considers it
-// open: its workers must stop, and they start again under a new epoch.
-var errExpired = errors.New("queue: timed out renewing this node's registration with the cluster")
-
-// renewing renews the session every third of its TTL. It blocks until the session is lost or ctx ends, and returns the reason.
+// renewing renews the session every third of its TTL. It blocks until the store has ended the session
+// or ctx ends, and returns the reason. A late renewal ends nothing: only the store knows whether
+// another node has taken the runs.
 func (s *Sessions) renewing(ctx context.Context) error {
 	next := time.NewTimer(s.ttl / 3)
 	defer next.Stop()
+
+	failures := zaplog.NewLimiter(time.Minute)
 	for {
 		var due time.Time // of a periodic renewal
 		select {
@@ -155,45 +158,52 @@ func (s *Sessions) renewing(ctx context.Context) error {
 				s.relax(time.Since(due))
 			}
 			next.Reset(s.ttl / 3)
-		case ctx.Err() != nil, errors.Is(err, errExpired), fault.Is(err, fault.Conflict):
+		case ctx.Err() != nil, fault.Is(err, fault.Conflict):
 			return err
 		default:
-			s.log.Warn("failed to send node heartbeat to the cluster; retrying", zap.Error(err))
+			if _, ok := failures.Allow(""); ok {
+				s.log.Warn("failed to send node heartbeat to the cluster; retrying", zap.Error(err))
+			}
 			next.Reset(s.ttl / 20)
 		}
 	}
 }
 
-// renew attempts one renewal. It gives up when the previous renewal can no longer be trusted.
+// renew attempts one renewal. It gives up when a response would be too old to confirm the session.
 func (s *Sessions) renew(ctx context.Context) error {
 	sent := s.moment()
 	s.mu.Lock()
 	s.published = s.offered()
 	args := renewArgs{ID: s.id, StackID: s.stackID, Workers: s.published}
-	last, expired := s.renewed, s.expired
 	s.mu.Unlock()
-	left := s.validity() - sent.since(last)
-	if left <= 0 || expired {
-		return errExpired
-	}
-	ask, cancel := context.WithTimeout(ctx, left)
+
+	ask, cancel := context.WithTimeout(ctx, s.validity())
 	defer cancel()
 	_, _, err := s.commands.renew.Do(ask, s.store, "", args)
-	switch {
-	case err == nil:
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.expired {
-			return errExpired
-		}
-		s.renewed = sent
-		return nil
-	case fault.Is(err, fault.Conflict):
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if err != nil {
+		s.diskFull = fault.Of(err).Details["service"] == "disk"
 		return err
-	case s.moment().since(last) >= s.validity():
-		return errExpired
 	}
-	return err
+	s.recordRenewal(sent)
+	return nil
+}
+
+// recordRenewal records an acknowledged command that was sent at the given moment, and wakes the
+// workers that wait for a renewal. The caller holds s.mu.
+func (s *Sessions) recordRenewal(sent moment) {
+	s.renewed = sent
+	s.diskFull = false
+
+	close(s.nextRenewal)
+	s.nextRenewal = make(chan struct{})
+
+	if !s.confirmed() { // the response was late
+		retry.Signal(s.change)
+	}
 }
 
 // moment is a reading of both clocks by which a node judges the age of its own lease. The boot clock includes suspended time and

@@ -58,7 +58,7 @@ type Sessions struct {
 	out     leaseQueue    // leases that need a worker
 	relays  leaseQueue    // leases of runs that are executed elsewhere
 	resync  chan struct{} // the store was replaced
-	change  chan struct{} // workers has changed
+	change  chan struct{} // workers has changed, or a worker waits for a renewal
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	unwatch func() // used by keep only
@@ -68,7 +68,7 @@ type Sessions struct {
 	mu            sync.Mutex
 	id            string
 	open          bool // the store has acknowledged id
-	expired       bool // a worker was told to stop: the session is abandoned, even if its renewal succeeds
+	diskFull      bool // the latest renewal was refused for lack of space
 	full          int  // value of workers when not draining
 	workers       int
 	backlogged    bool // too many leases wait to be started
@@ -81,6 +81,8 @@ type Sessions struct {
 	held          map[string]*heldLease
 	endedLeases   map[string]uint64 // leases that ended while the store is being reread, with their store index; otherwise nil
 	subscribers   []*subscriber
+	// nextRenewal is closed and replaced when a renewal is acknowledged.
+	nextRenewal chan struct{}
 }
 
 type subscriber struct{ signal func(tenantID, runID string) }
@@ -105,6 +107,7 @@ func New(o Options) *Sessions {
 		log: o.Logger, boot: o.Boot, now: o.Now, workers: o.Workers, full: o.Workers,
 		out: newLeaseQueue(), relays: newLeaseQueue(), resync: make(chan struct{}, 1), change: make(chan struct{}, 1),
 		held: make(map[string]*heldLease), unstarted: make(chan []Lease, 8), adaptive: o.Adaptive,
+		nextRenewal: make(chan struct{}),
 	}
 }
 
@@ -127,6 +130,7 @@ func (s *Sessions) Close() {
 	s.wg.Wait()
 	s.mu.Lock()
 	session, open := s.id, s.open
+	s.id = ""
 	s.mu.Unlock()
 	s.releaseAll()
 	if !open {
@@ -164,7 +168,7 @@ func (s *Sessions) Subscribe(signal func(tenantID, runID string)) (stop func()) 
 func (s *Sessions) ID() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.open || s.expired || s.workers == 0 {
+	if !s.confirmed() || s.workers == 0 {
 		return ""
 	}
 	return s.id
@@ -174,7 +178,7 @@ func (s *Sessions) ID() string {
 func (s *Sessions) Free() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.open || s.expired {
+	if !s.confirmed() {
 		return 0
 	}
 	return max(s.offered()-s.workersNeeded, 0)
@@ -195,7 +199,7 @@ func (s *Sessions) Err() error {
 	case s.duplicated:
 		return fault.New(fault.Unavailable, "Another process is using the node id %s; give each node a unique --stack-id.",
 			s.stackID).With("service", "session")
-	case !s.open, s.expired:
+	case !s.confirmed():
 		return fault.New(fault.Unavailable,
 			"This node cannot execute runs until it has registered with its cluster; retry later.").With("service", "session")
 	}
@@ -218,26 +222,49 @@ func (s *Sessions) Resume() {
 	retry.Signal(s.change)
 }
 
-// Valid returns nil if the caller may act on l now: this node holds the lease at this epoch and has renewed its session within
-// two thirds of the TTL, as measured by whichever of boot clock and wall clock shows more elapsed time. A worker must call it
-// right before each side effect.
-func (s *Sessions) Valid(l Lease) error {
+// Valid returns nil if the caller may start a side effect under l now. It returns fault.Conflict if
+// this node doesn't hold the lease at this epoch.
+//
+// While the renewal of the session is overdue, another node may have the run, and Valid blocks until
+// the store has decided that. If ctx ends first, Valid returns its error. The lease may then still be
+// held, so the caller must be about to close the session.
+func (s *Sessions) Valid(ctx context.Context, l Lease) error {
+	for {
+		s.mu.Lock()
+		held := s.held[l.run()]
+		confirmed := s.confirmed()
+		renewed := s.nextRenewal
+		s.mu.Unlock()
+
+		if held == nil || held.Lease != l {
+			return fault.New(fault.Conflict, "The run was reassigned to another worker.").With("reason", "fenced")
+		}
+		if confirmed {
+			return nil
+		}
+
+		retry.Signal(s.change) // the timer of the renewals stands still in a suspended machine
+		select {
+		case <-renewed:
+		case <-held.lost:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Renews reports whether this process keeps the session alive, however late its renewals are. That
+// isn't so on a full disk, where the runs have to return to the queue, so that they can be canceled.
+func (s *Sessions) Renews(sessionID string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := s.held[l.run()]
-	if h == nil || h.Lease != l {
-		return fault.New(fault.Conflict, "The run was reassigned to another worker.").With("reason", "fenced")
-	}
-	if !s.expired && s.moment().since(s.renewed) >= s.validity() {
-		// A renewal may be in flight and still succeed. But the worker stops now, and nobody would continue its run as long as
-		// this session lives, so the session must be abandoned.
-		s.expired = true
-		retry.Signal(s.change)
-	}
-	if !s.open || s.expired {
-		return fault.New(fault.Unavailable, "This node has lost contact with its cluster and is stopping its runs.").With("service", "session")
-	}
-	return nil
+	return sessionID == s.id && !s.diskFull
+}
+
+// confirmed reports whether the session is open, and was renewed so recently that the store can't have
+// ended it. The caller holds s.mu.
+func (s *Sessions) confirmed() bool {
+	return s.open && s.moment().since(s.renewed) < s.validity()
 }
 
 // validity returns how long after a renewal the node may act on its leases. The rest of the TTL is a margin for clock differences.

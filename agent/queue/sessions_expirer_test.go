@@ -36,15 +36,15 @@ func TestSessionExpirer(t *testing.T) {
 		}
 		l.cut.Store(true)
 		cut := time.Now()
-		for s.Valid(lease) == nil {
+		for s.Err() == nil {
 			time.Sleep(10 * time.Millisecond)
 		}
 		if since := time.Since(cut); since > ttl*2/3+20*time.Millisecond {
 			t.Errorf("the owner trusted its lease for %v", since)
 		}
-		time.Sleep(20 * time.Millisecond)
-		if got := seen.take(); !slices.Equal(got, []string{"run_1"}) {
-			t.Errorf("workers were told of %v", got)
+		valid := validity(t, s, lease)
+		if got := seen.take(); len(got) > 0 || len(valid) > 0 {
+			t.Errorf("workers were told of %v before the store has decided", got)
 		}
 		if row := d.session(t, first); row.Ended {
 			t.Error("ended before the TTL: the owner could not have known")
@@ -58,6 +58,9 @@ func TestSessionExpirer(t *testing.T) {
 		<-changed
 		l.cut.Store(false)
 		time.Sleep(ttl)
+		if err := <-valid; err == nil || !slices.Equal(seen.take(), []string{"run_1"}) {
+			t.Errorf("the worker wasn't told that its lease is lost: %v", err)
+		}
 		if s.ID() == "" || s.ID() == first || s.Err() != nil {
 			t.Errorf("after the cut the session is %q (%v), want a new one", s.ID(), s.Err())
 		}
@@ -83,6 +86,63 @@ func TestSessionExpirer_NewOffice(t *testing.T) {
 		}
 		if since := time.Since(began); since < 2*time.Second || since > 2100*time.Millisecond {
 			t.Errorf("ended after %v, want 2s", since)
+		}
+	})
+}
+
+// The leader knows that its own node is alive. Only a full disk makes it give up that node's runs.
+func TestSessionExpirer_OwnSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDesk()
+		defer d.Close()
+		l := &link{Store: d.Store}
+		s := open(d, l, newClock(), "stk_a")
+		defer s.Close()
+		w := queue.NewSessionExpirer(queue.ExpirerOptions{Store: d.Store, Commands: d.commands, Own: s.Renews})
+		defer w.Close()
+		d.Start()
+		session := s.ID()
+
+		l.cut.Store(true)
+		time.Sleep(10 * ttl)
+		if d.session(t, session).Ended {
+			t.Fatal("the leader has ended its own session")
+		}
+
+		l.full.Store(true)
+		l.cut.Store(false)
+		time.Sleep(2 * ttl)
+		if !d.session(t, session).Ended {
+			t.Error("the session goes on although the disk is full")
+		}
+	})
+}
+
+// A leader that was paused has heard nobody, so that time isn't another node's silence.
+func TestSessionExpirer_LeaderPaused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDesk()
+		defer d.Close()
+
+		const pause = 5 * ttl
+		began := time.Now()
+		runningTime := func() time.Time { // the pause begins after a second
+			elapsed := time.Since(began)
+			return began.Add(min(elapsed, max(elapsed-pause, time.Second)))
+		}
+		w := queue.NewSessionExpirer(queue.ExpirerOptions{Store: d.Store, Commands: d.commands, Now: runningTime})
+		defer w.Close()
+		d.Start()
+
+		silent := queue.Session{ID: id.New(id.Session), StackID: "stk_a", Workers: 1, TTL: ttl}
+		if err := d.commands.Open(t.Context(), d.Store, silent); err != nil {
+			t.Fatal(err)
+		}
+		for !d.session(t, silent.ID).Ended {
+			time.Sleep(10 * time.Millisecond)
+		}
+		if got := time.Since(began).Truncate(time.Second); got != pause+ttl {
+			t.Errorf("the session has ended after %v, want %v", got, pause+ttl)
 		}
 	})
 }

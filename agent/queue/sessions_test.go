@@ -2,6 +2,7 @@ package queue_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -20,6 +21,7 @@ import (
 type link struct {
 	storage.Store
 	cut     atomic.Bool                   // commands find no leader
+	full    atomic.Bool                   // renewals are refused for lack of space
 	late    atomic.Pointer[chan struct{}] // responses wait for this
 	muted   atomic.Bool                   // changes are not reported
 	leaving func()                        // called before a watch ends
@@ -30,6 +32,9 @@ func (l *link) Do(ctx context.Context, cmd storage.Command) (any, uint64, error)
 	if l.cut.Load() {
 		<-ctx.Done()
 		return nil, 0, fault.New(fault.Unavailable, "cut off").With("service", "quorum")
+	}
+	if l.full.Load() && cmd.Kind == queue.RenewCommand {
+		return nil, 0, fault.New(fault.Unavailable, "full").With("service", "disk")
 	}
 	result, index, err := l.Store.Do(ctx, cmd)
 	if late := l.late.Load(); late != nil {
@@ -158,12 +163,12 @@ func TestSessions_Leases(t *testing.T) {
 		if got := receive(s); got == nil || *got != lease {
 			t.Fatalf("got %v, want %v", got, lease)
 		}
-		if err := s.Valid(lease); err != nil {
+		if err := s.Valid(t.Context(), lease); err != nil {
 			t.Error(err)
 		}
 		older := lease
 		older.Epoch = 0
-		if err := s.Valid(older); !fault.Is(err, fault.Conflict) {
+		if err := s.Valid(t.Context(), older); !fault.Is(err, fault.Conflict) {
 			t.Errorf("an older epoch is valid: %v", err)
 		}
 		if s.Free() != 2 || s.Held() != 2 || d.session(t, s.ID()).Leased != 2 {
@@ -183,7 +188,7 @@ func TestSessions_Leases(t *testing.T) {
 		if got := seen.take(); !slices.Equal(got, []string{"run_1", "run_2"}) {
 			t.Errorf("a lost lease told %v", got)
 		}
-		if err := s.Valid(lease); !fault.Is(err, fault.Conflict) {
+		if err := s.Valid(t.Context(), lease); !fault.Is(err, fault.Conflict) {
 			t.Errorf("a lost lease is valid: %v", err)
 		}
 		d.lease(t, s.ID(), "run_1", 2)
@@ -196,7 +201,16 @@ func TestSessions_Leases(t *testing.T) {
 	})
 }
 
-// A machine that was suspended, or whose clock jumped, must not act on the leases it held before.
+// validity asks whether a lease is valid. The result arrives once the session knows that.
+func validity(t *testing.T, s *queue.Sessions, lease queue.Lease) <-chan error {
+	result := make(chan error, 1)
+	go func() { result <- s.Valid(t.Context(), lease) }()
+	synctest.Wait()
+	return result
+}
+
+// A machine that was suspended, or whose clock jumped, must not act on its leases before the store has
+// confirmed them. It loses none of them.
 //
 // Requirements: N6, Q3.
 func TestSessions_Valid(t *testing.T) {
@@ -209,20 +223,32 @@ func TestSessions_Valid(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := newDesk()
 				defer d.Close()
-				c := newClock()
-				s := open(d, &link{Store: d.Store}, c, "stk_a")
+				l, c := &link{Store: d.Store}, newClock()
+				s := open(d, l, c, "stk_a")
 				defer s.Close()
+				var seen signals
+				defer s.Subscribe(seen.signal)()
+
 				lease := d.lease(t, s.ID(), "run_1", 1)
-				if receive(s) == nil || s.Valid(lease) != nil {
+				if receive(s) == nil || s.Valid(t.Context(), lease) != nil {
 					t.Fatal("not valid at first")
 				}
+
+				response := make(chan struct{})
+				l.late.Store(&response)
 				step(c)
-				if err := s.Valid(lease); !fault.Is(err, fault.Unavailable) {
-					t.Errorf("still valid: %v", err)
+				valid := validity(t, s, lease)
+				if len(valid) > 0 || s.Err() == nil || s.ID() != "" || s.Free() != 0 {
+					t.Errorf("the session is trusted before its renewal: id %q, %d free, %v", s.ID(), s.Free(), s.Err())
 				}
-				time.Sleep(ttl)
-				if s.Err() != nil {
-					t.Errorf("did not recover: %v", s.Err())
+
+				began := time.Now()
+				close(response)
+				if err := <-valid; err != nil || time.Since(began) > 0 {
+					t.Errorf("got %v after %v, want nil as soon as the store responds", err, time.Since(began))
+				}
+				if got := seen.take(); len(got) > 0 || s.ID() != lease.SessionID {
+					t.Errorf("workers were told of %v, and the session is %q, want %q", got, s.ID(), lease.SessionID)
 				}
 			})
 		})
@@ -238,37 +264,69 @@ func TestSessions_Valid(t *testing.T) {
 			receive(s)
 			c.wall.Add(-int64(time.Hour))
 			time.Sleep(5 * ttl)
-			if err := s.Valid(lease); err != nil {
+			if err := s.Valid(t.Context(), lease); err != nil {
 				t.Errorf("a session that was renewed all the time: %v", err)
 			}
 		})
 	})
 }
 
-// A worker that was told to stop has stopped. A renewal that succeeds afterwards must not keep its runs on this node, where
-// nobody works on them.
-func TestSessions_RenewalAfterTheWorkersStopped(t *testing.T) {
+// The response to a renewal that was sent before a pause says nothing about the time after it.
+func TestSessions_PauseDuringRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDesk()
 		defer d.Close()
 		l, c := &link{Store: d.Store}, newClock()
 		s := open(d, l, c, "stk_a")
 		defer s.Close()
-		first := s.ID()
-		lease := d.lease(t, first, "run_1", 1)
+		lease := d.lease(t, s.ID(), "run_1", 1)
 		receive(s)
-		answer := make(chan struct{})
-		l.late.Store(&answer)
-		time.Sleep(ttl/3 + time.Millisecond) // the renewal is in flight
+
+		response := make(chan struct{})
+		l.late.Store(&response)
+		time.Sleep(ttl/3 + time.Millisecond) // the store has renewed the session
 		c.suspend(ttl)
-		if err := s.Valid(lease); !fault.Is(err, fault.Unavailable) {
-			t.Fatalf("valid after a suspension: %v", err)
+		if err := d.commands.End(t.Context(), d.Store, lease.SessionID); err != nil {
+			t.Fatal(err)
 		}
-		l.late.Store(nil)
-		close(answer)
-		synctest.Wait()
-		if !d.session(t, first).Ended || s.ID() == first || s.Err() != nil {
-			t.Errorf("the session goes on as %q (%v), ended %v", s.ID(), s.Err(), d.session(t, first).Ended)
+
+		valid := validity(t, s, lease)
+		close(response)
+		if err := <-valid; !fault.Is(err, fault.Conflict) {
+			t.Errorf("got %v, want a conflict, because the session has ended during the pause", err)
+		}
+	})
+}
+
+// A cluster without a quorum can't have given the runs to another node, however long that lasts.
+func TestSessions_OutlastsOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDesk()
+		defer d.Close()
+		l := &link{Store: d.Store}
+		s := open(d, l, newClock(), "stk_a")
+		defer s.Close()
+		var seen signals
+		defer s.Subscribe(seen.signal)()
+		lease := d.lease(t, s.ID(), "run_1", 1)
+		receive(s)
+
+		l.cut.Store(true)
+		time.Sleep(time.Hour)
+		valid := validity(t, s, lease)
+
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := s.Valid(impatient, lease); !errors.Is(err, context.DeadlineExceeded) || len(valid) > 0 {
+			t.Fatalf("got %v during the outage, want no decision", err)
+		}
+
+		l.cut.Store(false)
+		if err := <-valid; err != nil {
+			t.Errorf("got %v after the outage, want nil", err)
+		}
+		if got := seen.take(); len(got) > 0 {
+			t.Errorf("workers were told of %v", got)
 		}
 	})
 }
@@ -287,7 +345,9 @@ func TestSessions_LeasedAfterItWasGivenUp(t *testing.T) {
 			l.leaving = nil
 			d.lease(t, first, "run_late", 1)
 		}
-		c.suspend(ttl)
+		if err := d.commands.End(t.Context(), d.Store, first); err != nil {
+			t.Fatal(err)
+		}
 		time.Sleep(ttl)
 		if s.ID() == first || s.Err() != nil {
 			t.Fatalf("the session goes on as %q, %v", s.ID(), s.Err())
@@ -403,7 +463,7 @@ func TestSessions_Jumped(t *testing.T) {
 		if got := seen.take(); !slices.Equal(got, []string{"run_lost"}) {
 			t.Errorf("workers were told of %v", got)
 		}
-		if s.Valid(kept) != nil || s.Valid(lost) == nil {
+		if s.Valid(t.Context(), kept) != nil || s.Valid(t.Context(), lost) == nil {
 			t.Error("what is valid isn't what the store holds")
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/running"
 )
 
 const (
@@ -33,7 +34,7 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	if err != nil {
 		return agent.TaskStatus{Err: err}
 	}
-	bounded, cancel := context.WithTimeout(ctx, pollTimeout)
+	bounded, cancel := running.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	age := time.Since(time.UnixMilli(c.state.SentMS))
 	get := c.Get

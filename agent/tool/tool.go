@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/tenancy"
@@ -218,7 +219,7 @@ func (s *Set) attempt(ctx context.Context, kind Kind, in *Invocation) (output js
 	if timeout <= 0 {
 		timeout = s.Timeout(in.Tool)
 	}
-	bounded, cancel := context.WithTimeout(ctx, timeout)
+	bounded, cancel := running.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	// The node's own kinds mask responses as they arrive. This also covers the kinds of extensions, and

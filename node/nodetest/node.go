@@ -19,6 +19,10 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 )
 
+// sessionTTL outlasts any stall of a busy machine, so that no node loses its runs by chance. A node
+// that stops hands its runs over at once. A test of takeovers sets a short TTL itself.
+const sessionTTL = time.Minute
+
 // Node is a node of a Cluster. It must not be stopped and started concurrently.
 type Node struct {
 	Name string // stack id
@@ -50,7 +54,8 @@ func (m *Node) start(first bool, token string) {
 		Mode: node.Demo, StackID: m.Name, Organization: m.c.Organization, DataDir: m.dir, Timing: "fast", DrainTimeout: time.Second,
 		APIListen: at(portAPI), FederationListen: at(portFederation), ClusterListen: at(portCluster), GossipListen: at(portGossip),
 		AdminListen: at(portAdmin), Init: first, Network: m.Network(),
-		Logger: zaptest.NewLogger(m.c.tb, zaptest.Level(zap.InfoLevel)).Named(m.Name),
+		SessionTTL: sessionTTL,
+		Logger:     zaptest.NewLogger(m.c.tb, zaptest.Level(zap.InfoLevel)).Named(m.Name),
 	}
 	if token != "" {
 		o.JoinToken, o.Join = token, []string{fmt.Sprintf("%s:%d", m.c.members[0].addr, portCluster)}

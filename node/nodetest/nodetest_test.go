@@ -67,12 +67,15 @@ func mustEnd(t *testing.T, n *nodetest.Node, runID string) {
 	}
 }
 
+// shortSessions is for tests in which the runs of a node that is cut off are taken over.
+func shortSessions(o *node.Options) { o.SessionTTL = 3 * time.Second }
+
 // TestCluster_Isolate: a leader that is cut off loses its leadership and can't accept runs; the others carry on, and all
 // nodes agree after the network has healed.
 func TestCluster_Isolate(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
-	c := nodetest.New(t, 3)
+	c := nodetest.New(t, 3, shortSessions)
 	t.Logf("three nodes are ready after %v", time.Since(began))
 	before := mustCreate(t, c.Node(1), "before")
 	old := c.WaitLeader()

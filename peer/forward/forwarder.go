@@ -50,8 +50,9 @@ type Leases interface {
 	Relays() <-chan queue.Lease
 	// Subscribe calls signal when the cancel of a leased run was requested, and when a lease was lost, until stop is called.
 	Subscribe(signal func(tenantID, runID string)) (stop func())
-	// Valid returns an error if l may have passed to another node.
-	Valid(l queue.Lease) error
+	// Valid blocks while l may have passed to another node, and returns an error if l is lost or ctx
+	// ends first.
+	Valid(ctx context.Context, l queue.Lease) error
 }
 
 var _ Leases = (*queue.Sessions)(nil)

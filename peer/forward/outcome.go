@@ -99,7 +99,7 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 			}
 		}
 		peer, ok := r.f.node(target, tries)
-		if tries++; !ok || r.valid() != nil {
+		if tries++; !ok || r.confirmLease() != nil {
 			return errNoNode
 		}
 		call := r.f.to(it, &peer, http.MethodPost, runPath+it.RunID+"/calls/"+c.ID+":resolve", body)
@@ -158,7 +158,7 @@ func (r *relay) watchDecision(it *outbound.Forward, callID string) {
 // needsApproval reports whether the peer says that a call of the run waits for an approval.
 func (r *relay) needsApproval(it *outbound.Forward, callID string, tries int) bool {
 	peer, ok := r.f.node(it.Target(), tries)
-	if !ok || r.valid() != nil {
+	if !ok || r.confirmLease() != nil {
 		return false
 	}
 	answer, err := r.f.call(r.ctx, it, &peer, http.MethodGet, runPath+it.RunID, nil)

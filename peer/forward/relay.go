@@ -205,9 +205,16 @@ func (r *relay) load() error {
 	return err
 }
 
-// valid returns errDone if the lease may have passed to another node.
+// valid is confirmLease for the relay's own goroutine. The wait doesn't count as the peer's silence.
 func (r *relay) valid() error {
-	if r.f.o.Leases.Valid(r.lease) != nil {
+	defer r.liveness.excuse(r.f.o.Now())
+	return r.confirmLease()
+}
+
+// confirmLease waits while the lease may have passed to another node, and returns errDone if the lease
+// is lost. It is safe for concurrent use.
+func (r *relay) confirmLease() error {
+	if r.f.o.Leases.Valid(r.ctx, r.lease) != nil {
 		return errDone
 	}
 	return nil
@@ -224,7 +231,7 @@ func (r *relay) store(op func() error) error {
 		case !retry.Transient(err):
 			return err
 		}
-		return r.valid()
+		return r.confirmLease()
 	})
 	if err != nil && r.ctx.Err() != nil {
 		return errDone

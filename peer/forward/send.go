@@ -139,7 +139,7 @@ func (r *relay) sendCancel(it *outbound.Forward) {
 	target, tries := it.Target(), 0
 	_ = retry.Do(r.ctx, func() error {
 		peer, ok := r.f.node(target, tries)
-		if tries++; !ok || r.valid() != nil {
+		if tries++; !ok || r.confirmLease() != nil {
 			return errNoNode
 		}
 		_, err := r.f.call(r.ctx, it, &peer, http.MethodPost, runPath+it.RunID+":cancel", nil)

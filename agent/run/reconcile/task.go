@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 )
@@ -41,13 +42,16 @@ type TaskPoller struct {
 	store    storage.Store
 	commands *Commands
 	agents   OutsideAgents
+	clock    *running.Clock
 	task     *leader.Task
 	log      *zap.Logger
 }
 
 // NewTaskPoller registers the task with store, which must not have been started. It must be closed.
-func NewTaskPoller(store storage.Store, commands *Commands, agents OutsideAgents, log *zap.Logger) *TaskPoller {
-	p := &TaskPoller{store: store, commands: commands, agents: agents, log: cmp.Or(log, zap.NewNop())}
+func NewTaskPoller(
+	store storage.Store, commands *Commands, agents OutsideAgents, clock *running.Clock, log *zap.Logger,
+) *TaskPoller {
+	p := &TaskPoller{store: store, commands: commands, agents: agents, clock: clock, log: cmp.Or(log, zap.NewNop())}
 	p.task = leader.Start(leader.Options{Store: store, Name: "a2a_tasks", Queue: state.TaskPolls, Pass: p.pass, Logger: log})
 	return p
 }
@@ -91,7 +95,7 @@ func (p *TaskPoller) handle(ctx context.Context, e leader.Entry) error {
 	case q.cancel:
 		args.Confirmed = new(p.agents.Cancel(ctx, q.tool, q.State, q.abandoned))
 	default:
-		status := p.agents.Poll(ctx, q.tool, q.State)
+		status := p.agents.Poll(running.NewContext(ctx, p.clock), q.tool, q.State)
 		args.Output, args.Truncated, args.Question, args.State = status.Output, status.Truncated, status.Question, status.State
 		if args.Unreachable = status.Unreachable; status.Err != nil {
 			args.Error = new(payload.ErrorOf(fault.Of(status.Err)))
