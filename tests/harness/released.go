@@ -23,7 +23,8 @@ const (
 	FifthRelease   = "efe216b9"
 	SixthRelease   = "a7703fec"
 	SeventhRelease = "1fec6472"
-	LatestRelease  = "828db05a"
+	EighthRelease  = "828db05a"
+	LatestRelease  = "c2b71142"
 )
 
 // LatestStoreVersion is the store version of LatestRelease. TestRolling_LatestRelease compares it
@@ -34,7 +35,7 @@ const LatestStoreVersion = 21
 func Releases() []string {
 	return []string{
 		FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease, SeventhRelease,
-		LatestRelease,
+		EighthRelease, LatestRelease,
 	}
 }
 

@@ -98,7 +98,7 @@ func TestChangedList_Upgrade(t *testing.T) {
 	t.Parallel()
 	const flash, preview = "gemini-2.5-flash", "gemini-3-flash-preview"
 
-	checkChangedLists(t, harness.ReleasedBinary(t, harness.LatestRelease), map[string]changedList{
+	checkChangedLists(t, harness.ReleasedBinary(t, harness.EighthRelease), map[string]changedList{
 		"gemini": {"gemini", []string{flash}, []string{flash, preview}, preview},
 		"openai": {"openai", []string{"gpt-4o"}, []string{"gpt-4o", "gpt-5.1"}, "gpt-5.1"},
 		"empty":  {"openai", nil, []string{"gpt-5.2", "gpt-4o"}, "gpt-4o"},

@@ -180,7 +180,7 @@ func TestAutomaticModel(t *testing.T) {
 // release and after a new put, until the service retires the model.
 func TestAutomaticModel_Upgrade(t *testing.T) {
 	t.Parallel()
-	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &harness.Starter{}, 3)
+	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.EighthRelease), &harness.Starter{}, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	s := startRetiring(t, "gpt-5.1-chat-latest", "gpt-5.2")
 	s.put(t, tn, "openai", "")

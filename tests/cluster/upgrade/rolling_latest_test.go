@@ -26,6 +26,13 @@ func TestRolling_LatestRelease(t *testing.T) {
 	rollWaitingRuns(t, harness.LatestRelease, harness.LatestStoreVersion)
 }
 
+// TestRolling_EighthRelease is the same for the first release of store version 21.
+func TestRolling_EighthRelease(t *testing.T) {
+	form.RequireLong(t)
+	t.Parallel()
+	rollWaitingRuns(t, harness.EighthRelease, 21)
+}
+
 // TestRolling_SeventhRelease is the same for the release of store version 20.
 func TestRolling_SeventhRelease(t *testing.T) {
 	form.RequireLong(t)

@@ -417,7 +417,7 @@ components:
         data_classification: {$ref: "#/components/schemas/DataClassification"}
         region: {type: string, description: "When set, runs only on nodes of this region."}
         purpose: {type: string}
-        consent_tags: {type: array, items: {type: string}}
+        consent_tags: {type: array, nullable: true, x-agentos-null: never-returned, items: {type: string}}
     Principal:
       type: object
       required: [principal_id, principal_type]
@@ -516,6 +516,16 @@ components:
         tenant_id: {$ref: "#/components/schemas/Name"}
         type: {type: string, enum: [error], description: "For Anthropic's clients only, like `request_id`."}
         request_id: {type: string}
+        choices:
+          type: array
+          description: Only in the second error frame of a chat completion's stream, for clients that skip frames without choices.
+          items:
+            type: object
+            required: [index, delta, finish_reason]
+            properties:
+              index: {type: integer}
+              delta: {type: object, additionalProperties: true, description: It is empty.}
+              finish_reason: {type: string, enum: [error]}
     Problem:
       type: object
       description: The same error as RFC 9457 writes it, for callers that accept `application/problem+json`.
@@ -589,6 +599,7 @@ components:
       properties:
         disputes:
           type: array
+          x-agentos-empty: omitted
           maxItems: 1000
           items:
             type: object
@@ -627,9 +638,9 @@ components:
       type: object
       description: Only for the action `:plan`. The ids of objects that the caller is going to put first; references to them are valid.
       properties:
-        agents: {type: array, items: {type: string}}
-        tools: {type: array, items: {type: string}}
-        rulesets: {type: array, items: {type: string}}
+        agents: {type: array, x-agentos-empty: omitted, items: {type: string}}
+        tools: {type: array, x-agentos-empty: omitted, items: {type: string}}
+        rulesets: {type: array, x-agentos-empty: omitted, items: {type: string}}
         replaced_tool: {type: string, description: A tool that is going to give up its function names first.}
     PlanAnswer:
       type: object

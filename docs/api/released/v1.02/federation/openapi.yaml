@@ -2804,6 +2804,49 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/cluster:setup:
+    post:
+      operationId: clusterSetup
+      summary: Fetch the files of a new node
+      description: >-
+        On the same listener as `/v1/cluster:join`, at the member that has issued the set-up token. The member first calls the token's host
+        back: 503 if it can't connect, and 403 if another machine answers. An unknown token is 401, and one that has ended is 403.
+      tags: [joining]
+      security: []
+      x-agentos-door: cluster
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterSetupRequest"}
+            examples:
+              one: {externalValue: examples/cluster-setup.request.json}
+      responses:
+        "200":
+          description: The files, or the acknowledgement of `received`.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterSetupAnswer"}
+              examples:
+                one: {externalValue: examples/cluster-setup.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
 components:
   securitySchemes:
     bearer: {$ref: "../common.yaml#/components/securitySchemes/bearer"}
@@ -3195,7 +3238,11 @@ components:
         stack_id: {type: string, description: "`NODE` or `ORG/NODE`."}
         region: {type: string}
         organization: {type: string}
-        required_capabilities: {type: array, items: {type: string}, description: "Names of `supports`, in either spelling."}
+        required_capabilities:
+          type: array
+          x-agentos-empty: omitted
+          items: {type: string}
+          description: "Names of `supports`, in either spelling."
         preferred_model_tier: {type: string, description: "`fast`, `balanced` or `premium`, else 400. Places that offer it go first."}
     Input:
       type: object
@@ -3215,8 +3262,8 @@ components:
         channel: {type: string, maxLength: 256}
         user_id: {type: string, maxLength: 256}
         session_id: {type: string, maxLength: 256}
-        labels: {type: object, maxProperties: 32, additionalProperties: {type: string, maxLength: 256}}
-        metadata: {type: object, additionalProperties: true, description: At most 16 KiB as JSON.}
+        labels: {type: object, x-agentos-empty: omitted, maxProperties: 32, additionalProperties: {type: string, maxLength: 256}}
+        metadata: {type: object, x-agentos-empty: omitted, additionalProperties: true, description: At most 16 KiB as JSON.}
     RunRequest:
       type: object
       required: [agent_id, input]
@@ -3227,8 +3274,13 @@ components:
         tooling:
           type: object
           properties:
-            tool_allowlist: {type: array, maxItems: 128, items: {$ref: "../stack-a/openapi.yaml#/components/schemas/ToolId"}, description: Left out it sets no further limit; empty it allows none.}
-            tool_denymap: {type: array, maxItems: 128, items: {$ref: "../stack-a/openapi.yaml#/components/schemas/ToolId"}}
+            tool_allowlist:
+              type: array
+              nullable: true
+              maxItems: 128
+              items: {$ref: "../stack-a/openapi.yaml#/components/schemas/ToolId"}
+              description: Left out it sets no further limit; empty it allows none.
+            tool_denymap: {type: array, nullable: true, maxItems: 128, items: {$ref: "../stack-a/openapi.yaml#/components/schemas/ToolId"}}
         run_options:
           type: object
           properties:
@@ -3250,7 +3302,7 @@ components:
         data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         region: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$"}
         purpose: {type: string, maxLength: 256}
-        consent_tags: {type: array, maxItems: 32, items: {type: string, minLength: 1, maxLength: 256}}
+        consent_tags: {type: array, nullable: true, maxItems: 32, items: {type: string, minLength: 1, maxLength: 256}}
     Origin:
       type: object
       description: >-
@@ -3274,6 +3326,7 @@ components:
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array
+          x-agentos-empty: omitted
           maxItems: 20
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
@@ -3286,6 +3339,7 @@ components:
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
           type: array
+          x-agentos-empty: omitted
           description: "The run's events so far, from the first."
           items: {type: object, additionalProperties: true, description: An event envelope of Stack A.}
     FileDescription:
@@ -3372,6 +3426,7 @@ components:
             event_id: {$ref: "../common.yaml#/components/schemas/Name"}
         also:
           type: array
+          x-agentos-empty: omitted
           maxItems: 255
           description: The ends of other runs.
           items:
@@ -3477,6 +3532,7 @@ components:
         head_hash: {$ref: "../common.yaml#/components/schemas/SHA256"}
         countersignatures:
           type: array
+          x-agentos-empty: omitted
           maxItems: 16
           items:
             type: object
@@ -3485,21 +3541,32 @@ components:
               number: {type: integer, format: int64}
               signature: {$ref: "../common.yaml#/components/schemas/PageSignature"}
               countersignature: {$ref: "../common.yaml#/components/schemas/PageCountersignature"}
-        signers: {type: array, maxItems: 32, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
+        signers: {type: array, x-agentos-empty: omitted, maxItems: 32, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
         statement:
           type: object
           required: [month]
           properties:
             month: {$ref: "#/components/schemas/StatementMonth"}
-            missing: {type: array, maxItems: 1001, items: {$ref: "#/components/schemas/StatementRow"}, description: Rows with the state missing.}
+            missing:
+              type: array
+              x-agentos-empty: omitted
+              maxItems: 1001
+              items: {$ref: "#/components/schemas/StatementRow"}
+              description: Rows with the state missing.
             closing: {type: boolean, description: "The statement is wanted before it is due, because the peering ends."}
-        adjustments: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/Adjustment"}, description: The origin's proposals.}
+        adjustments:
+          type: array
+          x-agentos-empty: omitted
+          maxItems: 100
+          items: {$ref: "#/components/schemas/Adjustment"}
+          description: The origin's proposals.
         close: {type: boolean, description: "Sent by an executor that is about to revoke the peering, to the origin."}
         stopped: {type: string, description: Why the origin has stopped the ledger.}
-        returned: {type: array, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
+        returned: {type: array, x-agentos-empty: omitted, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
         authorities: {$ref: "#/components/schemas/SyncAuthorities"}
     SyncAuthorities:
       type: array
+      x-agentos-empty: omitted
       maxItems: 128
       items: {type: string}
       description: Only for a ledger that a restore has closed. Former CAs and their endorsements, as DER in base64.
@@ -3615,7 +3682,12 @@ components:
         local_tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         scopes: {type: array, items: {type: string}}
         quotas: {$ref: "#/components/schemas/GrantQuotas"}
-        agents: {type: array, items: {type: string}, description: The agents that may be run; absent sets no bound.}
+        agents:
+          type: array
+          nullable: true
+          x-agentos-null: never-returned
+          items: {type: string}
+          description: The agents that may be run; absent sets no bound.
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         journal: {type: string, description: "`full` or `withheld`: what the caller sees of its runs. Absent means `full`."}
     GrantQuotas:
@@ -3681,6 +3753,7 @@ components:
         quotas: {$ref: "#/components/schemas/GrantQuotas"}
         agents:
           type: array
+          nullable: true
           maxItems: 1000
           description: The agents that may be run; left out it sets no bound, empty it allows none.
           items: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -4121,8 +4194,8 @@ components:
         kind: {type: string, enum: [agent, tool, model]}
         name: {type: string, maxLength: 256}
         description: {type: string, maxLength: 4096}
-        input_schema: {type: object, additionalProperties: true}
-        output_schema: {type: object, additionalProperties: true}
+        input_schema: {type: object, nullable: true, x-agentos-null: never-returned, additionalProperties: true}
+        output_schema: {type: object, nullable: true, x-agentos-null: never-returned, additionalProperties: true}
         outside_agent:
           type: object
           description: Set if an outside agent does the work. It doesn't stream, call the client's tools or read an output schema. The digest doesn't cover this.
@@ -4230,12 +4303,18 @@ components:
       description: Which runs the route is for; what is left out matches every run.
       properties:
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
-        labels: {type: object, maxProperties: 16, additionalProperties: {type: string, maxLength: 256}, description: All of them must be among the run's.}
+        labels:
+          type: object
+          x-agentos-empty: omitted
+          maxProperties: 16
+          additionalProperties: {type: string, maxLength: 256}
+          description: All of them must be among the run's.
         model_tier: {type: string, enum: [fast, balanced, premium], description: "The tier that the caller prefers, else that of the agent here."}
         region: {$ref: "../common.yaml#/components/schemas/Name"}
         data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         required_capabilities:
           type: array
+          x-agentos-empty: omitted
           maxItems: 32
           description: They ask nothing of the run; each target has to offer them. Names of `supports`, answered in the spelling with `_`.
           items: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -4643,7 +4722,12 @@ components:
         token: {type: string, description: The join token's text; a secret.}
         secret: {$ref: "#/components/schemas/JoinSecretProof"}
         public_key: {type: string, description: "The node's own ECDSA P-256 key, PKIX in PEM."}
-        hosts: {type: array, maxItems: 16, items: {type: string}, description: Host names and addresses for the certificate.}
+        hosts:
+          type: array
+          x-agentos-empty: omitted
+          maxItems: 16
+          items: {type: string}
+          description: Host names and addresses for the certificate.
         member:
           type: object
           description: What the node says of itself.
@@ -4688,13 +4772,38 @@ components:
       properties:
         secret_id: {$ref: "../common.yaml#/components/schemas/Name"}
         proof: {type: string, description: "HMAC-SHA-256 in hex, valid on this TLS connection only; the appendix says over what."}
+    ClusterSetupRequest:
+      type: object
+      required: [token_id, proof]
+      properties:
+        token_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        proof: {type: string, description: "HMAC-SHA-256 in hex, valid on this TLS connection only; the appendix says over what."}
+        received: {type: boolean, default: false, description: "The caller has saved the files, which ends the token."}
+    ClusterSetupAnswer:
+      type: object
+      required: [proof, correlation_id]
+      properties:
+        join_secret: {type: string, description: "A join secret for the new node alone. Absent with `received`."}
+        files: {type: string, description: "The encrypted settings and files, in base64. Absent with `received`."}
+        proof: {type: string, pattern: "^[0-9a-f]{64}$"}
+        correlation_id: {type: string}
     ClusterInitRequest:
       type: object
       required: [secret]
       properties:
         secret: {$ref: "#/components/schemas/JoinSecretProof"}
-        addresses: {type: array, maxItems: 64, items: {type: string}, description: "HOST:PORT of cluster listeners that must not belong to a cluster."}
-        without: {type: array, maxItems: 64, items: {type: string}, description: Those of them that need not answer.}
+        addresses:
+          type: array
+          x-agentos-empty: omitted
+          maxItems: 64
+          items: {type: string}
+          description: "HOST:PORT of cluster listeners that must not belong to a cluster."
+        without:
+          type: array
+          x-agentos-empty: omitted
+          maxItems: 64
+          items: {type: string}
+          description: Those of them that need not answer.
         received: {type: boolean, default: false, description: The answer has arrived; nobody else gets the key.}
     ClusterInitAnswer:
       type: object

@@ -1586,7 +1586,8 @@ paths:
       tags: [tools]
       summary: Try an outside agent as its buyers would meet it
       description: >-
-        Sends up to five messages to the agent, which may have effects there, and recommends settings. Nothing is stored or billed.
+        Sends up to five messages to the agent, and then `check.message`. They may have effects there. It recommends settings, and
+        nothing is stored or billed.
         The caller also needs the scope `tools:invoke`. A tool of another kind than `a2a` is 409.
       security:
         - bearer: []
@@ -1596,6 +1597,13 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolCheckRequest"}
+            examples:
+              check: {externalValue: examples/tools-check.request.json}
       responses:
         "200":
           description: What the check has found, also if the agent has failed.
@@ -1603,6 +1611,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1614,6 +1623,8 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -5978,6 +5989,46 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/admin:setup:
+    post:
+      operationId: adminSetup
+      tags: [admin]
+      summary: Hand a member the files of a new node
+      description: >-
+        Served only by the socket `admin.sock` in a node's data directory, so no API key can call it. The node keeps the files in memory until
+        the new machine fetches them. Earlier tokens for the same host or node end. The audit log records `cluster.setup.create`.
+      security: []
+      x-agentos-door: socket
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AdminSetup"}
+            examples:
+              one: {externalValue: examples/admin-setup.request.json}
+      responses:
+        "201":
+          description: The set-up token is valid.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AdminSetupCreated"}
+              examples:
+                one: {externalValue: examples/admin-setup.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   # Documents.
   /openapi/{name}.yaml:
     get:
@@ -6711,8 +6762,8 @@ components:
             text: {type: string, maxLength: 262144, description: "Of type `text`: at most 256 KiB; more is 413."}
             messages:
               type: array
-              description: "Of type `messages`: at most 512 KiB of JSON, the last one the user's or a tool's."
-              minItems: 1
+              x-agentos-empty: omitted
+              description: "Of type `messages`: at most 512 KiB of JSON, the last one the user's or a tool's. There must be one."
               maxItems: 1024
               items: {$ref: "#/components/schemas/InputMessage"}
             tools: {$ref: "#/components/schemas/ClientTools"}
@@ -6777,11 +6828,13 @@ components:
         session_id: {type: string, maxLength: 256}
         labels:
           type: object
+          x-agentos-empty: omitted
           description: What the run can be found by. A name has 1 to 128 bytes and no `:`.
           maxProperties: 32
           additionalProperties: {type: string, maxLength: 256}
         metadata:
           type: object
+          x-agentos-empty: omitted
           description: Anything else, at most 16 KiB as JSON.
           additionalProperties: true
     Tooling:
@@ -6851,7 +6904,12 @@ components:
         input: {$ref: "#/components/schemas/RunInput"}
         context: {$ref: "#/components/schemas/RunContext"}
         tooling: {$ref: "#/components/schemas/Tooling"}
-        output_schema: {type: object, additionalProperties: true, description: "That of the create, not in lists."}
+        output_schema:
+          type: object
+          nullable: true
+          x-agentos-null: never-returned
+          additionalProperties: true
+          description: "That of the create, not in lists."
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         waiting: {$ref: "#/components/schemas/Waiting"}
         summary: {$ref: "#/components/schemas/RunSummary"}
@@ -6903,10 +6961,15 @@ components:
       properties:
         role: {type: string, enum: [user, assistant, system, tool]}
         content: {type: array, minItems: 1, items: {$ref: "#/components/schemas/InputPart"}, description: Only a tool's message and one with tool calls may have an empty text.}
-        tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: Of the assistant.}
+        tool_calls:
+          type: array
+          x-agentos-empty: omitted
+          items: {$ref: "#/components/schemas/ClientCall"}
+          description: Of the assistant.
         tool_call_id: {type: string, description: "Of a tool's message: the call that it answers."}
     ClientTools:
       type: array
+      x-agentos-empty: omitted
       description: Tools that the run's creator executes. The run ends with their calls.
       maxItems: 512
       items:
@@ -6915,7 +6978,7 @@ components:
         properties:
           name: {type: string, minLength: 1, maxLength: 128}
           description: {type: string}
-          input_schema: {type: object, additionalProperties: true}
+          input_schema: {type: object, nullable: true, x-agentos-null: never-returned, additionalProperties: true}
           strict: {type: boolean}
     ClientCall:
       type: object
@@ -6931,7 +6994,7 @@ components:
         temperature: {type: number, minimum: 0, maximum: 2}
         top_p: {type: number, minimum: 0, maximum: 1}
         max_output_tokens: {type: integer, format: int64, minimum: 1}
-        stop: {type: array, maxItems: 16, items: {type: string, maxLength: 256}}
+        stop: {type: array, x-agentos-empty: omitted, maxItems: 16, items: {type: string, maxLength: 256}}
         seed: {type: integer, format: int64}
         reasoning_effort: {type: string, maxLength: 128}
         parallel_tool_calls: {type: boolean}
@@ -7045,7 +7108,11 @@ components:
             output: {x-agentos-untyped: any JSON, description: "Any JSON, at most 256 KiB."}
             error: {$ref: "#/components/schemas/CallError"}
             session_lost: {type: boolean, description: "From a tool worker: the call was made in a new session, because the run's former one is gone."}
-            images: {type: array, items: {type: string, format: byte}, description: "From a tool worker: the images that `output` describes."}
+            images:
+              type: array
+              x-agentos-empty: omitted
+              items: {type: string, format: byte}
+              description: "From a tool worker: the images that `output` describes."
     WaitingCall:
       type: object
       required: [tool_call_id, tool_id, needs]
@@ -8169,9 +8236,9 @@ components:
         tool_ids: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
         run_defaults: {$ref: "#/components/schemas/RunDefaults"}
         policy_id: {type: string, nullable: true}
-        input_schema: {type: object, additionalProperties: true}
+        input_schema: {type: object, nullable: true, x-agentos-null: never-returned, additionalProperties: true}
         only_tool: {type: string}
-        output_schema: {type: object, additionalProperties: true}
+        output_schema: {type: object, nullable: true, x-agentos-null: never-returned, additionalProperties: true}
         temperature: {type: number, minimum: 0, maximum: 2}
         reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max]}
         timezone: {type: string, description: The time zone in which its model is told the date.}
@@ -8190,7 +8257,7 @@ components:
         jsonrpc: {type: string, enum: ["2.0"]}
         id: {x-agentos-untyped: string or number, description: A string or a number. Each response repeats it.}
         method: {type: string}
-        params: {type: object, additionalProperties: true}
+        params: {type: object, nullable: true, additionalProperties: true}
     A2AResponse:
       type: object
       description: A response of JSON-RPC 2.0, with `result` or `error`.
@@ -8221,7 +8288,7 @@ components:
         jsonrpc: {type: string, enum: ["2.0"]}
         id: {x-agentos-untyped: string or number, description: A string or a number.}
         method: {type: string}
-        params: {type: object, additionalProperties: true}
+        params: {type: object, nullable: true, additionalProperties: true}
     MCPMessage:
       type: object
       description: A response of JSON-RPC 2.0 with `result` or `error`, or a notification with `method` and `params`.
@@ -8285,9 +8352,10 @@ components:
         replay:
           type: object
           properties:
-            agent: {$ref: "#/components/schemas/Candidate"}
+            agent: {type: object, nullable: true, additionalProperties: true, description: "A definition to run instead, as in a put."}
             loose_tools:
               type: array
+              x-agentos-empty: omitted
               description: Tools whose calls get their next recorded result whatever the arguments.
               maxItems: 128
               items: {$ref: "#/components/schemas/ToolId"}
@@ -8372,7 +8440,7 @@ components:
             auto_approve: {type: object, nullable: true, additionalProperties: true, description: "With `approval: always`: a JSON Schema for a call's arguments. A call whose arguments match is approved automatically, and any other call waits for a person. A matching call still waits if the tool could read its arguments differently than the node, for example if they contain both `amount` and `Amount`. It also waits if the run's request demands an approval with `require_approval` or `approve_all`. Each property in the schema must be listed in `required`, and have `type`, `const` or `enum`."}
             separate_approver: {type: boolean, nullable: true, description: "With `true`, the person or service that created a run may not approve the run's calls of this tool. This option requires `approval: always`. Default: `false`."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. After this time, the call ends with `timeout`. The run continues, unless it consists of only this call because its agent has `only_tool`. Default: until the run's deadline."}
-            retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried. Default: 30000 for an idempotent tool, otherwise 0."}
+            retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried, except that an A2A agent gets a rate-limited message up to three times. Default: 30000 for an idempotent tool, otherwise 0."}
             config: {$ref: "#/components/schemas/ToolConfig"}
             send_caller: {type: boolean, nullable: true, description: "With `true`, each call tells the tool on whose behalf it is made: the organisation, the tenant, the principal (the person or service that created the run) and the run's `context.user_id`. This option is not available for the kinds `agent`, `search` and `rest`. Default: `false`."}
             bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments of the tool that the node fills in and hides from the model. Each key is the name of an argument, and its value says what to fill in: `user_id` (the run's `context.user_id`), `principal_id` (the person or service that created the run), `partner` (the organisation and tenant that forwarded the run) or `origin` (like `partner`, but also identifying the partner's own buyer if the partner resells the agent). This option is not available for the kind `agent`."}
@@ -8396,6 +8464,7 @@ components:
         signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object
+          nullable: true
           description: "For a tool with a `url`: HTTP headers to send with each request. Responses show their values as `********`."
           additionalProperties: {type: string}
         timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long each attempt of a call may take. 0 means the default, which is 30 seconds except for `a2a`. For a tool with a `url`, the maximum is 10 minutes. For a tool with a `queue`, the time starts when a worker fetches the call. For `a2a`, the timeout applies to the response to each message, not to the whole task; by default, only the run's deadline limits this wait."}
@@ -8442,11 +8511,15 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
-        auto_approve: {type: object, additionalProperties: true}
+        auto_approve: {type: object, nullable: true, x-agentos-null: never-returned, additionalProperties: true}
         separate_approver: {type: boolean}
         retry_for_ms: {type: integer, format: int64, minimum: 0}
         send_caller: {type: boolean}
-        bind: {type: object, additionalProperties: {type: string, enum: [user_id, principal_id, partner, origin]}}
+        bind:
+          type: object
+          nullable: true
+          x-agentos-null: never-returned
+          additionalProperties: {type: string, enum: [user_id, principal_id, partner, origin]}
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
@@ -8508,6 +8581,16 @@ components:
         warnings: {type: array, items: {type: string}, description: "Present if an `auto_approve` doesn't fit the server's tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ToolCheckRequest:
+      type: object
+      properties:
+        check:
+          type: object
+          properties:
+            message:
+              type: string
+              maxLength: 16384
+              description: Your own message of at most 16384 bytes, such as a request that makes the agent use a tool.
     ToolCheckResponse:
       type: object
       required: [check, tenant_id, correlation_id]
@@ -8798,10 +8881,15 @@ components:
           required: [url]
           properties:
             url: {type: string, maxLength: 2048, description: An absolute http or https address. Private ones need the operator's permission.}
-            events: {type: array, items: {$ref: "#/components/schemas/WebhookEvent"}, description: All of them when left out.}
+            events:
+              type: array
+              x-agentos-empty: omitted
+              items: {$ref: "#/components/schemas/WebhookEvent"}
+              description: All of them when left out.
             agent_ids: {type: array, nullable: true, maxItems: 100, items: {$ref: "../common.yaml#/components/schemas/Id"}, description: Only runs of these agents.}
             labels:
               type: object
+              x-agentos-empty: omitted
               description: Only runs that have these labels.
               maxProperties: 16
               additionalProperties: {type: string, maxLength: 256}
@@ -8908,7 +8996,7 @@ components:
       properties:
         name: {type: string, minLength: 1, maxLength: 128}
         description: {type: string, maxLength: 4096}
-        input_schema: {type: object, description: A JSON Schema of at most 64 KiB., additionalProperties: true}
+        input_schema: {type: object, nullable: true, description: A JSON Schema of at most 64 KiB., additionalProperties: true}
     FetchedCall:
       type: object
       required: [run_id, tool_call_id, tool_id, input, idempotency_key, remaining_ms]
@@ -9351,7 +9439,12 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service], default: service}
         display_name: {type: string, maxLength: 256}
-        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
+        agent_ids:
+          type: array
+          x-agentos-empty: omitted
+          maxItems: 200
+          items: {$ref: "../common.yaml#/components/schemas/Name"}
+          description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."
         roles:
           type: array
           nullable: true
@@ -9438,6 +9531,29 @@ components:
       properties:
         overlap_seconds: {type: integer, format: int64, minimum: 0, maximum: 2592000, default: 0, description: How long the secret that it had lives on.}
 
+    AdminSetup:
+      type: object
+      required: [token_id, stack_id, host, ttl_seconds, key, files]
+      properties:
+        token_id: {type: string, maxLength: 32}
+        stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        host: {type: string, description: "HOST:PORT of the new node's cluster listener."}
+        ttl_seconds: {type: integer, minimum: 1, maximum: 86400}
+        key: {type: string, description: "The key of the token's proofs: 32 bytes in base64."}
+        files: {type: string, description: "The encrypted settings and files: at most 700 KiB, in base64."}
+        file_names:
+          type: array
+          x-agentos-empty: omitted
+          maxItems: 32
+          items: {type: string, maxLength: 255}
+          description: "For the audit log; at most 255 bytes each."
+    AdminSetupCreated:
+      type: object
+      required: [expires_at, correlation_id]
+      properties:
+        expires_at: {type: string, format: date-time}
+        expected_hosts: {type: array, items: {type: string}, description: "The hosts of the tokens that have neither expired nor been superseded."}
+        correlation_id: {type: string}
     AdminRecover:
       type: object
       properties:
@@ -9807,7 +9923,12 @@ components:
         idle_timeout_ms: {type: integer, format: int64, minimum: 1}
         model_settings: {type: object, additionalProperties: {$ref: "#/components/schemas/ModelSettings"}}
         models: {type: array, items: {$ref: "#/components/schemas/BackendModel"}}
-        tenants: {type: array, items: {type: string}, description: The tenants to which it belongs. Absent if it is shared.}
+        tenants:
+          type: array
+          nullable: true
+          x-agentos-null: never-returned
+          items: {type: string}
+          description: The tenants to which it belongs. Absent if it is shared.
         exclusive: {type: boolean, description: No tenant but its `tenants` can use it.}
         other_tenants: {type: array, items: {type: string}, description: Only in the answer to a put. The other tenants that can use it.}
         embedding_models:
@@ -9834,17 +9955,19 @@ components:
           properties:
             input_usd_per_million: {type: number, minimum: 0}
             output_usd_per_million: {type: number, minimum: 0}
+        replaces: {type: string, description: "The full name of the retired model in whose place this one serves the automatic tiers at the node that responds."}
         unpriced: {type: boolean, description: "True if no price is known for the model. A call is charged by the cost or the model that its response names, or else the default price."}
     ModelSettings:
       type: object
       description: What an operator says about a model. It wins over what the server and the public lists say.
       properties:
-        capabilities: {type: array, items: {type: string, enum: [chat, embed]}}
+        capabilities: {type: array, nullable: true, x-agentos-null: never-returned, items: {type: string, enum: [chat, embed]}}
         context_window_tokens: {type: integer, format: int64, minimum: 0}
         max_output_tokens: {type: integer, format: int64, minimum: 0}
         api: {type: string, enum: [chat, responses], description: "Which of OpenAI's APIs the model is called through; chosen automatically when it is left out."}
         extra_body:
           type: object
+          x-agentos-empty: omitted
           additionalProperties: true
           description: >-
             The provider's own fields, which are added to each chat request of the model; at most 16 KiB. The node's own fields
@@ -9864,6 +9987,7 @@ components:
             key_command: {type: string, description: "In the place of `key`: the name of a command in the nodes' `model-key-commands-file`, which also lists the URLs that may receive its key."}
             headers:
               type: object
+              nullable: true
               maxProperties: 32
               additionalProperties: {type: string}
               description: "Sent with every request. The values are encrypted and never shown. Left out: the headers before it, if the server is the same; an empty object removes them."
@@ -9872,10 +9996,12 @@ components:
             idle_timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long the server may be silent during a call; 10 minutes when left out."}
             model_settings:
               type: object
+              x-agentos-empty: omitted
               additionalProperties: {$ref: "#/components/schemas/ModelSettings"}
               description: By the model's name at the backend. A name that the server doesn't list becomes a model, such as a deployment of Azure.
         tenants:
           type: array
+          nullable: true
           items: {type: string}
           description: "Who may use the backend from then on, and to whom it belongs. Left out: the caller's tenant may use it. Others keep what they are entitled to, unless it is `exclusive`."
     BackendAnswer:
@@ -9940,7 +10066,12 @@ components:
         principal_type: {type: string, enum: [user, service]}
         agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
-        scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}, description: They narrow what the roles give.}
+        scopes:
+          type: array
+          nullable: true
+          x-agentos-null: never-returned
+          items: {$ref: "../common.yaml#/components/schemas/Scope"}
+          description: They narrow what the roles give.
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
     Issuer:
       type: object
@@ -9959,7 +10090,7 @@ components:
           required: [client_id]
           properties:
             client_id: {type: string}
-            scopes: {type: array, items: {type: string}}
+            scopes: {type: array, nullable: true, x-agentos-null: never-returned, items: {type: string}}
             console_url: {type: string}
             admin_console_url: {type: string}
             prompt: {type: string}
@@ -9968,7 +10099,7 @@ components:
           required: [url]
           properties:
             url: {type: string}
-            scopes: {type: array, items: {type: string}}
+            scopes: {type: array, nullable: true, x-agentos-null: never-returned, items: {type: string}}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     IssuerPut:
@@ -10050,7 +10181,12 @@ components:
                   tenant_claim: {type: string, maxLength: 1024, description: Not for platform admins.}
                   principal_claim: {type: string, maxLength: 1024, default: sub}
                   principal_type: {type: string, enum: [user, service], default: user}
-                  agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
+                  agent_ids:
+                    type: array
+                    x-agentos-empty: omitted
+                    maxItems: 200
+                    items: {$ref: "../common.yaml#/components/schemas/Name"}
+                    description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."
                   roles: {type: array, minItems: 1, maxItems: 5, items: {$ref: "../common.yaml#/components/schemas/Role"}}
                   scopes: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
                   policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}

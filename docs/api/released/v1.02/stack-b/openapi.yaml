@@ -36,7 +36,7 @@ paths:
         name it, so that nobody believes a setting had effect that hadn't; marks for a vendor's own bookkeeping, such as `user`,
         are ignored. `model` takes whatever `model_ref`
         takes. A model that does not exist, or that the tenant may not use, is 404 with `param: "model"`. With `stream: true`
-        an error before the first piece is an ordinary answer; after it, it is the stream's last frame, and no `[DONE]` follows.
+        an error before the first piece is an ordinary answer; after it, it ends the stream, and no `[DONE]` follows.
         After 15 s of silence, and every 15 s from then on, the stream has a comment (`: keep-alive`); an error after a comment is
         in the stream as well.
         The model `agent/{agent_id}` is answered by a run of that agent, and needs `runs:create` too; see "Agents as models" in
@@ -66,7 +66,7 @@ paths:
             The answer; with `stream: true` its pieces. The stream: frames `data: <JSON on one line>`, each with an empty line after it,
             and without `event:` or `id:`. First a piece with `role: "assistant"`, then the pieces of the answer, then one with a
             `finish_reason`, then with `stream_options.include_usage` one without choices that has the usage. The last frame is `data:
-            [DONE]`, or an error.
+            [DONE]`, or an error. The error is sent twice, the second time with `choices`, except to the AI SDK.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -1353,6 +1353,8 @@ components:
               items: {type: string, minLength: 1}
         seed: {type: integer, format: int64, nullable: true}
         reasoning_effort: {type: string, nullable: true, description: "How long the model should think, in its vendor's words, such as `low`. Models without such a setting ignore it."}
+        thinking: {x-agentos-untyped: "A value of any other form is ignored.", description: "DeepSeek's switch, an object with `type`. It sets `reasoning_effort` if that is absent."}
+        reasoning: {x-agentos-untyped: "A value of any other form is ignored.", description: "OpenRouter's switch, an object with `effort`, `max_tokens` or `enabled`. It sets `reasoning_effort` if nothing else does."}
         response_format:
           type: object
           nullable: true
@@ -2097,6 +2099,7 @@ components:
           properties:
             input_usd_per_million: {type: number, minimum: 0}
             output_usd_per_million: {type: number, minimum: 0}
+        replaces: {type: string, description: "The full name of the retired model in whose place this one serves the automatic tiers at the node that responds."}
         unpriced: {type: boolean, description: "True if no price is known for the model. A call is charged by the cost or the model that its response names, or else the default price."}
         tiers:
           type: array
@@ -2422,6 +2425,14 @@ components:
       enum: [email, phone, card, iban, ssn, ip, secret]
     Exception:
       type: object
+      deprecated: true
+      x-internal: true
+      description: The former name of `RedactionException`. It is marked as internal because a Java class of this name doesn't compile.
+      properties:
+        text: {type: string, minLength: 1, maxLength: 512}
+        pattern: {type: string, minLength: 1, maxLength: 1024}
+    RedactionException:
+      type: object
       description: "An entry in a ruleset's `allow` list. It exempts text that `redact` or `custom` has matched from redaction. Set either `text` or `pattern`."
       properties:
         text: {type: string, minLength: 1, maxLength: 512, description: "Text that would be redacted is left unchanged if it equals this value."}
@@ -2458,7 +2469,7 @@ components:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. No type finds names, postal addresses or dates of birth."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. Other values, such as names, pass; docs/reference/governance.md#redaction lists them."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
@@ -2477,12 +2488,12 @@ components:
               nullable: true
               maxItems: 256
               description: "Exceptions to `redact` and `custom`: text to leave unchanged, such as your organisation's own addresses. They don't apply to `deny`."
-              items: {$ref: "#/components/schemas/Exception"}
+              items: {$ref: "#/components/schemas/RedactionException"}
             reversible:
               type: boolean
               nullable: true
               default: false
-              description: "With `true`, the model gets a placeholder for each redacted value, and the same value always has the same placeholder within a tenant. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text. So does the address of an image in an answer. On a route, this field has no effect: set the route's `restore_values`."
+              description: "With `true`, the model gets a placeholder for each redacted value, and within a tenant, the same value always has the same placeholder under rules of the same name. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text. So does the address of an image in an answer. On a route, this field has no effect: set the route's `restore_values`."
             report_only:
               type: boolean
               nullable: true
@@ -2509,7 +2520,7 @@ components:
         redact: {type: array, items: {$ref: "#/components/schemas/RedactionType"}}
         custom: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
         deny: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
-        allow: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Exception"}}
+        allow: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/RedactionException"}}
         reversible: {type: boolean, description: "Absent is false."}
         report_only: {type: boolean, description: "Absent is false."}
         files: {type: string, enum: [allow, refuse], description: "Whether models may get images and PDFs. Absent, `deny` decides."}
