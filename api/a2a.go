@@ -58,6 +58,8 @@ type A2AAnswer struct {
 	Body []byte
 	// RetryAfter, if positive, is how long the client should wait before it sends the request again.
 	RetryAfter time.Duration
+	// Overloaded says that the run was refused for overload, so the status is 429.
+	Overloaded bool
 	// Stream sends the frames of an event stream to its end. An error means that it was cut off.
 	Stream func(ctx context.Context, send func(frames []byte) error) error
 }
@@ -121,7 +123,10 @@ func (c *call) callAgent() error {
 		return context.Cause(c.ctx())
 	}
 	if answer.RetryAfter > 0 {
-		c.w.Header().Set("Retry-After", retryAfter(answer.RetryAfter))
+		c.w.Header().Set("Retry-After", RetryAfter(answer.RetryAfter))
+	}
+	if answer.Overloaded {
+		return c.replyRaw(http.StatusTooManyRequests, "application/json", answer.Body)
 	}
 	return c.replyRaw(http.StatusOK, "application/json", answer.Body)
 }

@@ -114,8 +114,8 @@ func openAIType(c fault.Code) string {
 // clients that retry automatically do no harm.
 const boundRetry = "3600"
 
-// retryAfter returns the value of a Retry-After header.
-func retryAfter(d time.Duration) string { return strconv.Itoa(max(int(math.Ceil(d.Seconds())), 1)) }
+// RetryAfter returns the value of a Retry-After header.
+func RetryAfter(d time.Duration) string { return strconv.Itoa(max(int(math.Ceil(d.Seconds())), 1)) }
 
 // writeError responds with err and returns the status.
 func (c *call) writeError(err error) int {
@@ -130,7 +130,7 @@ func (c *call) writeError(err error) int {
 	}
 	h := c.w.Header()
 	if f.RetryAfter > 0 {
-		h.Set("Retry-After", retryAfter(f.RetryAfter))
+		h.Set("Retry-After", RetryAfter(f.RetryAfter))
 	} else if b.Code == fault.RateLimited || b.Code == fault.Unavailable {
 		h.Set("Retry-After", "1")
 	} else if b.Code == fault.QuotaExceeded {

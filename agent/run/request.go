@@ -345,6 +345,8 @@ type Meta struct {
 	LastTurn string
 
 	Chat *ChatKey // set by OpenChat
+	// Scheduled is set for the run of a schedule or a trigger, which is never refused for overload.
+	Scheduled bool
 	// EventKey identifies a trigger's event. A tenant gets one run for it, whatever the request.
 	EventKey string
 	// RetryOf is the event's failed run, from which the new run takes EventKey over.

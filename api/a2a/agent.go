@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runwatch"
@@ -50,6 +51,7 @@ func (Protocol) Answer(ctx context.Context, r *api.A2ARequest) *api.A2AAnswer {
 	if err != nil {
 		out.Result = nil
 		out.Error, answer.RetryAfter = errorOf(err)
+		answer.Overloaded = run.Overloaded(err)
 	}
 	if answer.Body, err = json.Marshal(out); err != nil {
 		out.Result = nil

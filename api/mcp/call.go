@@ -64,6 +64,7 @@ func (t *tools) callAgent(ctx context.Context, call *server.Call) (*server.Resul
 	creating, stop := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer stop()
 	run, err := t.api.With(client.Call{IdempotencyKey: t.idempotencyKey}).CreateRun(creating, a.ID, create)
+	t.response.note(err)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,8 @@ func (p Protocol) Serve(w http.ResponseWriter, r *http.Request, q *api.MCPReques
 	}
 	c, _ := runwatch.NewClient(q.API) // its options are constant
 	t := &tools{MCPRequest: q, api: c, deadline: time.Now().Add(q.Wait), idempotencyKey: r.Header.Get("Idempotency-Key")}
-	server.Server{Name: "agentos", Version: p.Version, Instructions: instructions}.Serve(w, r, server.Message(q.RPCRequest), t)
+	t.response = &refusingWriter{ResponseWriter: w}
+	server.Server{Name: "agentos", Version: p.Version, Instructions: instructions}.Serve(t.response, r, server.Message(q.RPCRequest), t)
 }
 
 // tools implements server.Tools for one request.
@@ -46,6 +47,7 @@ type tools struct {
 	api            *client.Client
 	deadline       time.Time // when a call stops waiting for its run
 	idempotencyKey string
+	response       *refusingWriter
 }
 
 // Call implements server.Tools. Every failure but an unknown tool is a result, so that the calling

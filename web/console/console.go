@@ -15,6 +15,7 @@ import (
 	"html/template"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -190,9 +191,17 @@ func (q *request) fail(err error) {
 		return
 	}
 	q.status = cmp.Or(statuses[f.Code], http.StatusInternalServerError)
+	q.setRetryAfter(f)
 	if err := q.show("problem.html", cmp.Or(titles[f.Code], "Something went wrong"), f); err != nil {
 		q.c.log.Error("failed to render error page", zap.Error(err))
 		http.Error(q.w, "Failed to render the page.", http.StatusInternalServerError)
+	}
+}
+
+// setRetryAfter passes on how long the API has asked to wait.
+func (q *request) setRetryAfter(f *fault.Error) {
+	if f.RetryAfter > 0 {
+		q.w.Header().Set("Retry-After", strconv.Itoa(int(f.RetryAfter.Seconds())))
 	}
 }
 

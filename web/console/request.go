@@ -146,5 +146,6 @@ func (q *request) again(err error, address string, show func(*request) error) er
 		return err
 	}
 	q.problem, q.address, q.status = f, address, statuses[f.Code]
+	q.setRetryAfter(f)
 	return show(q)
 }

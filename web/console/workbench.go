@@ -170,6 +170,7 @@ func (q *request) postAgent() error {
 			return err
 		}
 		q.status = statuses[f.Code]
+		q.setRetryAfter(f)
 	}
 	q.address = v.Address()
 	return q.showWorkbench(v)

@@ -233,6 +233,9 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		}
 		a.Prefix = append(a.Prefix, kept)
 	}
+	if err := s.checkBacklog(ctx, &a.Inbound); err != nil {
+		return nil, err
+	}
 	return &a.Inbound, s.inspectFiles(ctx, a)
 }
 

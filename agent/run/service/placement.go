@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -148,6 +149,10 @@ func (a *CreateArgs) features(req *run.Request) (names []string) {
 // createdBefore returns the id of the run that was created with the request's idempotency key, for a request that can no longer be
 // placed; "" if there is none.
 func (s *Service) createdBefore(ctx context.Context, a *CreateArgs) (runID string, index uint64, err error) {
+	if a.Key == "" {
+		return "", 0, nil
+	}
+
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(v storage.Snapshot) (err error) {
 		runID, err = findByKey(v, a)
 		index = v.Index()
@@ -156,12 +161,15 @@ func (s *Service) createdBefore(ctx context.Context, a *CreateArgs) (runID strin
 	return runID, index, err
 }
 
-// createPlaced places a run and creates it. If the run can't be placed, it may still have been created earlier with the same key.
-// Its callers are requests that have waited for the cluster's changes, and tasks of the leader.
+// createPlaced places a run and creates it. If the run can't be placed or would wait too long, it may still have been
+// created earlier with the same key. Its callers are requests that have waited for the cluster's changes, and tasks of the leader.
 func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenancy.Auth, req *run.Request, meta *run.Meta) (created, uint64, error) {
 	err := s.checkFiles(ctx, args, &req.Input)
 	if err == nil {
 		err = s.Place(ctx, args, by, req, meta, false)
+	}
+	if err == nil {
+		err = s.checkOwnBacklog(ctx, args, meta)
 	}
 	if err != nil {
 		runID, index, other := s.createdBefore(ctx, args)
@@ -169,6 +177,9 @@ func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenanc
 			err = other
 		} else if runID != "" {
 			err = nil
+		}
+		if run.Overloaded(err) {
+			retry.Wait(ctx, nil, refusalDelay)
 		}
 		return created{RunID: runID, Replayed: true}, index, err
 	}

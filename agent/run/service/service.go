@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/id"
@@ -75,6 +76,7 @@ type Service struct {
 	principals run.Principals
 	peerings   run.Peerings
 	checks     Checks
+	backlogs   *queue.Backlogs
 	log        *zap.Logger
 }
 
@@ -85,8 +87,12 @@ func New(o Options) *Service {
 		stackID: o.StackID, org: o.Organization, region: o.Region, session: o.Session,
 		policy: o.Policy, rulesets: o.Rulesets, placer: o.Placer, files: o.Files,
 		principals: o.Principals, peerings: o.Peerings, checks: o.Checks, log: o.Logger,
+		backlogs: queue.WatchBacklogs(o.Store, backlogAccount),
 	}
 }
+
+// Close stops watching the store.
+func (s *Service) Close() { s.backlogs.Close() }
 
 // NewEventIDs returns n new event ids, for a command that may need that many.
 func NewEventIDs(n int) []string {

@@ -158,4 +158,5 @@ func (p *Parts) Close() {
 	p.Retention.Close()
 	p.ToolQueue.Close()
 	p.Trends.Close()
+	p.Service.Close()
 }

@@ -1,0 +1,81 @@
+package service
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/budget"
+)
+
+const (
+	// A run is refused if it is expected to wait for more than 1/waitShare of its timeout. The rest
+	// is for its work, which an overloaded node does slowly too.
+	waitShare = 4
+	// No run is refused until the backlog's oldest has waited for 1/burstShare of the new run's
+	// timeout. The queue moves slowly while a batch arrives, so an earlier estimate would be too high.
+	burstShare = 16
+	// refusalDelay is how long a refusal is held back. Clients that ignore Retry-After would otherwise
+	// take the processors from the workers.
+	refusalDelay = 500 * time.Millisecond
+)
+
+// backlogAccount returns against whom the queued runs of a party count: a buyer, or "" for the tenant.
+func backlogAccount(party string) string {
+	if strings.HasPrefix(party, budget.Buyer+".") {
+		return party
+	}
+	return ""
+}
+
+// CheckBacklog returns fault.RateLimited if a placed run of the party would wait too long for a
+// worker. complete returns the options that the run would have. Other reasons to refuse the run are
+// left to the command that creates it.
+func (s *Service) CheckBacklog(
+	ctx context.Context, a *CreateArgs, party budget.Subject, complete func(storage.Reader) (run.RunOptions, error),
+) error {
+	if a.Forwarding != nil || a.ResumeOf != "" || !s.backlogs.Has(a.TenantID) {
+		return nil
+	}
+
+	var options run.RunOptions
+	err := s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		options, err = complete(r)
+		return err
+	})
+	if err != nil {
+		return nil
+	}
+
+	priority, _ := queue.ParsePriority(options.Priority)
+	item := queue.Item{TenantID: a.TenantID, Priority: priority, Region: a.PolicyContext.Region, Party: party.Key()}
+	outlook := s.backlogs.Outlook(item)
+
+	timeout := time.Duration(options.TimeoutMS) * time.Millisecond
+	excess := outlook.Expected - timeout/waitShare
+	if excess <= 0 || outlook.Waited < timeout/burstShare {
+		return nil
+	}
+
+	return fault.New(fault.RateLimited,
+		"Too many runs are waiting for a worker: this run would wait for about %d ms of its timeout of %d ms. "+
+			"Retry later, or set a longer run_options.timeout_ms.", outlook.Expected.Milliseconds(), options.TimeoutMS).
+		With("limit", run.BacklogLimit).After(min(max(excess, time.Second), time.Minute))
+}
+
+// checkOwnBacklog is CheckBacklog for a run that a principal of the tenant asks for.
+func (s *Service) checkOwnBacklog(ctx context.Context, a *CreateArgs, meta *run.Meta) error {
+	if meta.Scheduled {
+		return nil
+	}
+
+	party := budget.Spender{PrincipalID: a.Principal}.Party()
+	return s.CheckBacklog(ctx, a, party, func(r storage.Reader) (run.RunOptions, error) {
+		trial := *a
+		return s.commands.Admit(r, &trial)
+	})
+}
