@@ -19,9 +19,9 @@ func (c *chatCall) usage(m *candidate, resp *ChatResponse, finished bool) Usage 
 	if reported != nil && finished && (reported.OutputTokens > 0 || !resp.Message.hasOutput()) {
 		return *reported
 	}
-	output, exact := c.g.o.Meter.CountMessage(m.Backend, m.Model, &resp.Message)
+	output, exact := c.meter().CountMessage(m.Backend, m.Model, &resp.Message)
 	if reported == nil {
-		input := m.likelyInput(c.g.o.Meter)
+		input := m.likelyInput(c.meter())
 		return Usage{InputTokens: input, OutputTokens: output, Estimated: !exact || !m.exact}
 	}
 	u := *reported
@@ -43,7 +43,7 @@ func (c *chatCall) markUnreported(r *ChatResult, m *candidate, used Usage, resp 
 	if r.CountedOutput == 0 {
 		return
 	}
-	if _, exact := c.g.o.Meter.CountMessage(m.Backend, m.Model, &resp.Message); !exact {
+	if _, exact := c.meter().CountMessage(m.Backend, m.Model, &resp.Message); !exact {
 		r.Guessed, r.CountedOutput = r.Guessed.plus(Usage{OutputTokens: r.CountedOutput}), 0
 	}
 }

@@ -89,6 +89,6 @@ func (c *chatCall) dropSchema(m *candidate, refused error) bool {
 	// The limits on the answer stay, because the reservation was made for them.
 	m.req, m.whole, m.cut = plain.req, plain.whole, plain.cut
 	m.cuts = 0
-	m.count(c.g.o.Meter)
+	m.count(c.meter())
 	return true
 }

@@ -22,6 +22,7 @@ type candidate struct {
 	input   int64
 	exact   bool   // input is an exact count, not an estimate
 	counted bool   // input has been counted at all
+	stopped bool   // the count was above a limit, and may have stopped there
 	bound   int64  // the lowest bound on output tokens that caller, policy and quotas set; 0 if there is none
 	sent    bool   // the backend is told the bound
 	reserve int64  // output tokens to reserve
@@ -71,7 +72,10 @@ func (c *chatCall) boundRequest(m Info, req *ChatRequest) (candidate, error) {
 	if b, ok := c.uncounted(b); ok {
 		return b, nil
 	}
-	b.count(c.g.o.Meter)
+	limit := c.refusedAbove(&b)
+	meter := c.meterUpTo(limit)
+	b.count(meter)
+	b.stopped = limit > 0 && b.input > limit
 	if c.caller.RunID != "" {
 		if room := c.room(m, b.exact); room > 0 {
 			c.shorten(&b, room)
@@ -83,7 +87,7 @@ func (c *chatCall) boundRequest(m Info, req *ChatRequest) (candidate, error) {
 		return b, err
 	}
 	err := c.limit(&b)
-	if (err != nil || c.overBudget(&b) || c.crowded(&b)) && c.approximate(&b) {
+	if (err != nil || c.overBudget(&b) || c.crowded(&b)) && c.approximate(&b, meter) {
 		err = c.limit(&b)
 	}
 	return b, err
@@ -91,8 +95,8 @@ func (c *chatCall) boundRequest(m Info, req *ChatRequest) (candidate, error) {
 
 // approximate replaces an upper estimate of the input by the likely count, and reports whether that
 // is lower. No call is refused because of the estimate.
-func (c *chatCall) approximate(b *candidate) bool {
-	likely := b.likelyInput(c.g.o.Meter)
+func (c *chatCall) approximate(b *candidate, meter Meter) bool {
+	likely := b.likelyInput(meter)
 	if c.caller.Limits != nil { // they must hold even if the model's vocabulary is a less efficient one
 		likely += likely / 3
 	}

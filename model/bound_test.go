@@ -185,6 +185,8 @@ type counting struct {
 	counted, approximated int
 }
 
+func (c *counting) For(model.Counting) model.Meter { return c }
+
 func (c *counting) CountRequest(backend, name string, req *model.ChatRequest) (int64, bool) {
 	c.counted++
 	return c.Meter.CountRequest(backend, name, req)

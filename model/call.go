@@ -124,7 +124,7 @@ func (t *try) spent() bool { return t.begun || t.resp != nil }
 // attempt calls one backend once and reports the result to the router. more says that other candidates remain.
 func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func(Delta) error, more bool) (*try, error) {
 	t := &try{trace: &Trace{Ignored: c.req.Extensions()}, clip: clip{most: m.clipped(), count: func(said *Message) int64 {
-		n, _ := c.g.o.Meter.CountMessage(m.Backend, m.Model, said)
+		n, _ := c.meter().CountMessage(m.Backend, m.Model, said)
 		return n
 	}}}
 	if err := callCtx.Err(); err != nil {
@@ -183,7 +183,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 			Report:     Report{Err: err, Left: left, Latency: c.g.now().Sub(began)},
 			header:     t.trace.Header,
 			spent:      t.spent(),
-			leastInput: func() int64 { return m.leastInput(c.g.o.Meter) },
+			leastInput: func() int64 { return m.leastInput(c.meter()) },
 		})
 		if err != nil && !left {
 			c.g.failing.tell(c.g.log, m.Backend, err, c.g.now())

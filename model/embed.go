@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -76,8 +77,9 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 		return c, blocked
 	}
 	c.req.ModelRef = cmp.Or(c.req.ModelRef, DefaultModelRef)
+	counting := Counting{TenantID: caller.Tenant.ID, Memo: new(memo.Memo)}
 	usage := func(m Info) (Usage, error) {
-		tokens, _ := g.o.Meter.CountTexts(m.Backend, m.Model, c.req.Texts)
+		tokens, _ := g.meterFor(counting).CountTexts(m.Backend, m.Model, c.req.Texts)
 		return Usage{InputTokens: tokens, TotalTokens: tokens}, nil
 	}
 	q, _, err := g.query(ctx, caller, OpEmbed, c.req.ModelRef)
@@ -94,19 +96,18 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 	}
 	c.reserve = g.newReservation(ctx, caller, c.decision.Candidates)
 	for _, m := range c.decision.Candidates {
-		u, _ := usage(m)
-		if err := g.checkTexts(caller, rules, m, c.req.Texts, u.InputTokens); err != nil {
+		if err := g.checkTexts(caller, rules, m, c.req.Texts, counting); err != nil {
 			return c, err
 		}
+		u, _ := usage(m)
 		nusd, _ := g.o.Meter.Cost(m.Backend, m.Model, u)
 		c.reserve.Tokens, c.reserve.CostNUSD = max(c.reserve.Tokens, u.InputTokens), max(c.reserve.CostNUSD, nusd)
 	}
 	return c, nil
 }
 
-// checkTexts applies the limits per call to each text, because a model reads each by itself. total
-// is an upper estimate of all.
-func (g *Gateway) checkTexts(caller Caller, rules Rules, m Info, texts []string, total int64) error {
+// checkTexts applies the limits per call to each text, because a model reads each by itself.
+func (g *Gateway) checkTexts(caller Caller, rules Rules, m Info, texts []string, counting Counting) error {
 	perRequest := caller.Tenant.Quotas.Models.MaxTokensPerRequest
 	limit := rules.Limits().MaxInput
 	if perRequest != nil && (limit == 0 || *perRequest < limit) {
@@ -114,11 +115,17 @@ func (g *Gateway) checkTexts(caller Caller, rules Rules, m Info, texts []string,
 	} else if limit == 0 {
 		return nil
 	}
+
+	counting.Limit = limit
+	meter := g.meterFor(counting)
 	for _, text := range texts {
-		if min(total, int64(len(text))) <= limit { // a token has at least one byte
+		if int64(len(text)) <= limit { // a token has at least one byte
 			continue
 		}
-		tokens, _ := g.o.Meter.CountMessage(m.Backend, m.Model, &Message{Content: text})
+		if upper, _ := meter.CountTexts(m.Backend, m.Model, []string{text}); upper <= limit {
+			continue
+		}
+		tokens, _ := meter.CountMessage(m.Backend, m.Model, &Message{Content: text})
 		if tokens > limit {
 			return cmp.Or(overInput(rules, tokens), overRequest(caller.Tenant.ID, limit, tokens, nil))
 		}
@@ -138,6 +145,7 @@ func (g *Gateway) embed(
 	ctx context.Context, caller Caller, req *EmbedRequest, candidates []Info, f *funds,
 ) (*EmbedResult, error) {
 	reserved := f.reservation
+	meter := g.meterFor(Counting{TenantID: caller.Tenant.ID})
 	began := g.now()
 	callCtx, cancel := context.WithTimeoutCause(ctx, g.o.Timeout, errOutOfTime)
 	defer cancel()
@@ -149,7 +157,7 @@ func (g *Gateway) embed(
 		var worked bool
 		resp, worked, err = g.embedAt(ctx, callCtx, caller, m, req, ratelimit.Size{Input: reserved.Tokens})
 		if worked {
-			used := g.priced(m, g.embedUsage(m, req, resp), resp.billing())
+			used := g.priced(m, embedUsage(meter, m, req, resp), resp.billing())
 			used = g.withinLimits(f, m, used, result.Usage)
 			result.Usage, result.Settlement = g.booked(caller, m, OpEmbed, used, result.Usage, reserved.ID)
 		}
@@ -168,11 +176,11 @@ func (g *Gateway) embed(
 
 // embedUsage returns the usage that the backend reported or, failing that, the node's own count. resp is nil if nobody waited for the
 // answer.
-func (g *Gateway) embedUsage(m Info, req *EmbedRequest, resp *EmbedResponse) Usage {
+func embedUsage(meter Meter, m Info, req *EmbedRequest, resp *EmbedResponse) Usage {
 	if resp != nil && resp.Usage != nil {
 		return *resp.Usage
 	}
-	tokens, exact := g.o.Meter.CountTexts(m.Backend, m.Model, req.Texts)
+	tokens, exact := meter.CountTexts(m.Backend, m.Model, req.Texts)
 	return Usage{InputTokens: tokens, Estimated: !exact || resp == nil}
 }
 
@@ -216,7 +224,7 @@ func (g *Gateway) embedAt(
 		err = p.end(callCtx, ending{
 			Report:     Report{Err: err, Left: ctx.Err() != nil, Latency: g.now().Sub(began)},
 			spent:      worked,
-			leastInput: func() int64 { return g.leastTextTokens(m, req.Texts) },
+			leastInput: func() int64 { return g.leastTextTokens(caller, m, req.Texts) },
 		})
 	}
 	if err != nil {
@@ -226,9 +234,10 @@ func (g *Gateway) embedAt(
 }
 
 // leastTextTokens returns a count of the tokens of texts that is rather too low than too high.
-func (g *Gateway) leastTextTokens(m Info, texts []string) (sum int64) {
+func (g *Gateway) leastTextTokens(caller Caller, m Info, texts []string) (sum int64) {
+	meter := g.meterFor(Counting{TenantID: caller.Tenant.ID})
 	for _, text := range texts {
-		sum += lowCount(g.o.Meter.CountMessage(m.Backend, m.Model, &Message{Content: text}))
+		sum += lowCount(meter.CountMessage(m.Backend, m.Model, &Message{Content: text}))
 	}
 
 	return sum

@@ -68,7 +68,7 @@ func (c *chatCall) worthRepeating(t *try, m candidate) bool {
 	}
 
 	used := t.resp.Usage
-	m.count(c.g.o.Meter)
+	m.count(c.meter())
 	before := m.input
 	c.shortenByThird(&m)
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -25,6 +26,7 @@ type chatCall struct {
 	left        remainder
 	admission   *Admission // nil if the call can't queue
 	permit      *permit    // of the latest attempt that was sent
+	counts      *memo.Memo // see Counting.Memo
 }
 
 var _ Call = (*chatCall)(nil)
@@ -65,7 +67,7 @@ func (g *Gateway) newCall(ctx context.Context, caller Caller, req *ChatRequest, 
 		}
 		req = &copied
 	}
-	return &chatCall{g: g, caller: caller, req: req, rules: rules, in: outcome, left: g.left(ctx, caller)}
+	return &chatCall{g: g, caller: caller, req: req, rules: rules, in: outcome, left: g.left(ctx, caller), counts: new(memo.Memo)}
 }
 
 func (c *chatCall) route(ctx context.Context, explain bool) error {
@@ -156,7 +158,8 @@ func overInput(rules Rules, input int64) error {
 		return nil
 	}
 	return fault.New(fault.PolicyBlocked,
-		"The ruleset allows at most %d input tokens per model call, but the input has %d; shorten the input.", limit, input).
+		"The ruleset allows at most %d input tokens per model call, but the input has at least %d; shorten the input.",
+		limit, input).
 		With("reasons", []string{reasonInput})
 }
 
@@ -170,7 +173,7 @@ func overRequest(tenantID string, limit, input int64, asked *int64) error {
 		return nil
 	}
 	err := fault.New(fault.QuotaExceeded,
-		"The model call exceeds the quota max_tokens_per_request (limit %d, requested %d including output); shorten the "+
+		"The model call exceeds the quota max_tokens_per_request (limit %d, requested at least %d including output); shorten the "+
 			"request, or ask the operator to raise the quota.", limit, max(used, input+1)).
 		With("tenant_id", tenantID).With("limit", limit).With("used", used).With("reserved", int64(0)).
 		With("window", nil).With("resets_at", nil).With("quota", "max_tokens_per_request")
@@ -274,5 +277,5 @@ func (g *Gateway) CountInput(ctx context.Context, caller Caller, asked *ChatRequ
 		return 0, err
 	}
 	first := c.candidateFor(c.decision.Candidates[0], c.req)
-	return first.likelyInput(g.o.Meter), nil
+	return first.likelyInput(c.meter()), nil
 }

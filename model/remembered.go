@@ -34,7 +34,7 @@ func (c *chatCall) withoutStepsBefore(b candidate, index int) candidate {
 	b.cut.Steps = index
 	b.cut.Temporary = true
 	c.trim(&b, math.MaxInt)
-	b.count(c.g.o.Meter)
+	b.count(c.meter())
 	return b
 }
 

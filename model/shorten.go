@@ -160,14 +160,14 @@ func (c *chatCall) shorten(b *candidate, most int64) {
 	pinned := *b.whole
 	pinned.Messages = append(slices.Clip(b.whole.Messages[:start]), b.whole.Messages[start+task])
 	taskSize := Size(pinned.Messages[start:])
-	fixed, _ := c.g.o.Meter.CountRequest(b.Backend, b.Model, &pinned)
+	fixed, _ := c.meter().CountRequest(b.Backend, b.Model, &pinned)
 	for round := range maxShortened {
 		before := b.cut
 		rest := int64(Size(b.req.Messages[start:])-taskSize) * max(most-fixed, 0) / max(b.input-fixed, 1)
 		if c.trim(b, taskSize+int(rest-rest>>(maxShortened-1-round))); b.cut == before {
 			continue
 		}
-		if b.count(c.g.o.Meter); b.input <= most {
+		if b.count(c.meter()); b.input <= most {
 			return
 		}
 	}
@@ -179,7 +179,7 @@ func (c *chatCall) shorter(m *candidate, refused error) bool {
 		return false
 	}
 	m.cuts++
-	m.count(c.g.o.Meter)
+	m.count(c.meter())
 	before, most := m.input, m.input/2
 	if m.cuts == 1 { // the previous call fitted, so this one is rarely much too long
 		most = m.input * 3 / 4
@@ -192,7 +192,8 @@ func (c *chatCall) shorter(m *candidate, refused error) bool {
 // the backend decides.
 func (b *candidate) exceeds() error {
 	least := b.input
-	if !b.exact && b.ContextWindowTokens > 0 && least > b.ContextWindowTokens {
+	mayExceed := b.stopped || least > b.ContextWindowTokens
+	if !b.exact && b.ContextWindowTokens > 0 && mayExceed {
 		least = LeastTokens(b.req.Messages)
 	}
 	if b.ContextWindowTokens == 0 || least <= b.ContextWindowTokens {

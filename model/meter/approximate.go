@@ -4,8 +4,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/tiktoken-go/tokenizer/codec"
-
 	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/model"
 )
@@ -36,18 +34,15 @@ func (m *Meter) approximating(name string) *counter {
 }
 
 // approximate returns the likely number of tokens in s, which isn't empty.
-func approximate(standIn *codec.Codec, s string) int64 {
+func (c *counter) approximate(s string) int64 {
 	if len(s) < memo.MinLen && utf8.RuneCountInString(s) == len(s) { // each step of a run counts these again
 		return int64(len(s)+asciiPerToken-1) / asciiPerToken
 	}
 	var tokens, ascii, sampled int
 	for at, step := 0, max(sampleBytes, len(s)/maxSamples); at < len(s); at += step {
 		piece := s[at:min(at+sampleBytes, len(s))]
-		n, err := standIn.Count(strings.ToValidUTF8(piece, ""))
-		if err != nil {
-			return Estimate(s)
-		}
-		tokens, sampled = tokens+n, sampled+len(piece)
+		tokens += int(c.tokenize(c.standIn(), strings.ToValidUTF8(piece, "")))
+		sampled += len(piece)
 		for i := range len(piece) {
 			if piece[i] < utf8.RuneSelf {
 				ascii++

@@ -2,13 +2,13 @@ package meter
 
 import (
 	"errors"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/tiktoken-go/tokenizer/codec"
 
-	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -37,6 +37,13 @@ type Options struct {
 
 // Meter implements model.Meter. It is safe for concurrent use.
 type Meter struct {
+	*shared
+	counting model.Counting
+}
+
+// shared is what a Meter has in common with those that For returns.
+type shared struct {
+	turns *turns
 	kind  func(backend string) string
 	known func(kind, model string) (Price, bool)
 	table atomic.Pointer[Table]
@@ -50,6 +57,7 @@ var (
 	_ model.Meter        = (*Meter)(nil)
 	_ model.Estimator    = (*Meter)(nil)
 	_ model.Approximator = (*Meter)(nil)
+	_ model.SharedMeter  = (*Meter)(nil)
 )
 
 // New returns a Meter.
@@ -63,12 +71,18 @@ func New(o Options) (*Meter, error) {
 	if o.Known == nil {
 		o.Known = func(string, string) (Price, bool) { return Price{}, false }
 	}
-	m := &Meter{kind: o.Kind, known: o.Known, o200k: sync.OnceValue(codec.NewO200kBase), cl100k: sync.OnceValue(codec.NewCl100kBase)}
+	m := &Meter{shared: &shared{
+		turns: newTurns(max(runtime.GOMAXPROCS(0)/2, 1)), // the other processors are for everything else
+		kind:  o.Kind, known: o.Known, o200k: sync.OnceValue(codec.NewO200kBase), cl100k: sync.OnceValue(codec.NewCl100kBase),
+	}}
 	if err := m.Replace(o.Table); err != nil {
 		return nil, err
 	}
 	return m, nil
 }
+
+// For implements model.SharedMeter.
+func (m *Meter) For(c model.Counting) model.Meter { return &Meter{shared: m.shared, counting: c} }
 
 // Replace replaces the price list for all calls priced from now on.
 func (m *Meter) Replace(t Table) error {
@@ -95,19 +109,6 @@ func (m *Meter) CountRequest(backend, name string, req *model.ChatRequest) (int6
 // EstimateRequest implements model.Estimator. It takes no vocabulary, whose use costs about a millisecond for 8 KB.
 func (m *Meter) EstimateRequest(req *model.ChatRequest) int64 { return new(counter).request(req) }
 
-func (c *counter) request(req *model.ChatRequest) int64 {
-	n := int64(frameOfAnswer)
-	c.memo = req.Memo
-	for i := range req.Messages {
-		n += framePerMessage + c.message(&req.Messages[i]) + fileTokens(req.Messages[i].Files)
-	}
-	for i := range req.Tools {
-		t := &req.Tools[i]
-		n += framePerMessage + c.text(t.Name) + c.text(t.Description) + c.bytes(t.InputSchema)
-	}
-	return n + c.bytes(req.ResponseFormat) + c.bytes(req.FinalFormat)
-}
-
 // CountTexts implements model.Meter.
 func (m *Meter) CountTexts(backend, name string, texts []string) (int64, bool) {
 	if backend == wordBackend {
@@ -118,11 +119,10 @@ func (m *Meter) CountTexts(backend, name string, texts []string) (int64, bool) {
 		return n, true
 	}
 	c := m.counter(name)
-	n := int64(0)
 	for _, text := range texts {
-		n += c.text(text)
+		c.text(text)
 	}
-	return n, c.codec != nil && !c.cut
+	return c.result(), c.codec != nil && !c.cut
 }
 
 // CountMessage implements model.Meter.
@@ -131,67 +131,13 @@ func (m *Meter) CountMessage(backend, name string, msg *model.Message) (int64, b
 		return WordsOf(msg), true
 	}
 	c := m.approximating(name)
-	n := c.message(msg) + c.text(msg.Reasoning)
+	c.message(msg)
+	c.text(msg.Reasoning)
 	for _, text := range msg.Commentary {
-		n += c.text(text)
+		c.text(text)
 	}
 	// Vendors frame tool calls in their own ways, and may show only a summary of the reasoning.
-	return n, c.codec != nil && !c.cut && len(msg.ToolCalls) == 0 && msg.Reasoning == ""
-}
-
-// counter counts texts for one model.
-type counter struct {
-	codec *codec.Codec // nil: estimate
-	cut   bool         // some text was estimated
-	memo  *memo.Memo   // has the counts of earlier requests; only requests, which ignore cut, set it
-	// standIn returns the vocabulary that approximates an unknown one. If it is nil, texts are estimated by their bytes.
-	standIn func() *codec.Codec
-}
-
-// countKey is the memo key of a number of tokens.
-type countKey struct {
-	codec        *codec.Codec
-	approximates bool
-}
-
-func (c *counter) text(s string) int64 {
-	if c.codec == nil && c.standIn == nil {
-		return c.count(s)
-	}
-	return memo.Text(c.memo, countKey{c.codec, c.standIn != nil}, s, func() int64 { return c.count(s) })
-}
-
-func (c *counter) bytes(b []byte) int64 {
-	if c.codec == nil && c.standIn == nil {
-		return estimate(len(b))
-	}
-	return memo.Bytes(c.memo, countKey{c.codec, c.standIn != nil}, b, func() int64 { return c.count(string(b)) })
-}
-
-func (c *counter) count(s string) int64 {
-	if s == "" {
-		return 0
-	}
-	if c.codec == nil || len(s) > maxExact {
-		if c.cut = true; c.standIn != nil {
-			return approximate(c.standIn(), s)
-		}
-		return Estimate(s)
-	}
-	n, err := c.codec.Count(s)
-	if err != nil {
-		c.cut = true
-		return Estimate(s)
-	}
-	return int64(n)
-}
-
-func (c *counter) message(m *model.Message) int64 {
-	n := c.text(m.Content) + c.text(m.Name)
-	for i := range m.ToolCalls {
-		n += framePerMessage + c.text(m.ToolCalls[i].Name) + c.bytes(m.ToolCalls[i].Arguments)
-	}
-	return n
+	return c.result(), c.codec != nil && !c.cut && len(msg.ToolCalls) == 0 && msg.Reasoning == ""
 }
 
 // Estimate estimates the number of tokens in s for a model whose tokenizer isn't known: one for every 3 bytes, which is more than
@@ -223,10 +169,10 @@ func (m *Meter) counter(name string) *counter {
 		{"text-embedding-ada", m.cl100k},
 	} {
 		if rest, ok := strings.CutPrefix(name, p.prefix); ok && (rest == "" || strings.ContainsRune("-.:", rune(rest[0]))) {
-			return &counter{codec: p.codec()}
+			return &counter{Counting: m.counting, turns: m.turns, codec: p.codec()}
 		}
 	}
-	return &counter{}
+	return &counter{Counting: m.counting, turns: m.turns}
 }
 
 // Words counts the words in s, which are separated by ASCII white space.
