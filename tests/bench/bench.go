@@ -101,7 +101,7 @@ func (b *bench) measures() []measure {
 
 // onRequest returns the measures that run only if -only names them.
 func (b *bench) onRequest() []measure {
-	return []measure{{"aged", b.aged, false}}
+	return []measure{{"aged", b.aged, false}, {"overload", b.overload, false}}
 }
 
 // chosen returns the benchmarks selected by -only, or the default ones.

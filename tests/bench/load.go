@@ -16,7 +16,7 @@ import (
 
 // order is the task of a load process, sent as JSON on its standard input.
 type order struct {
-	Do          string // post, alone, runs, streams, result, turns, chat, fan, idle
+	Do          string // post, alone, runs, streams, result, turns, chat, flood, refused, fan, idle
 	Addr        string
 	Also        []string // further nodes: the connections are distributed over all of them
 	Path        string   // path of the POST or the stream
@@ -43,6 +43,7 @@ type result struct {
 	Errors  int             `json:"errors"`
 	First   string          `json:"first_error,omitempty"`
 	Partial int             `json:"partial,omitempty"` // for streams: those whose deltas lack a part of the text
+	Refused int             `json:"refused,omitempty"` // for flood: the answers with 429
 	Turns   [2]legs         `json:"turns"`
 }
 
@@ -78,6 +79,10 @@ func loadProcess() error {
 		l.each(l.turns)
 	case "chat":
 		l.each(l.chat)
+	case "flood":
+		l.each(l.flood)
+	case "refused":
+		l.each(l.refused)
 	case "fan":
 		begun = l.fan()
 	case "idle":

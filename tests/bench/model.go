@@ -23,6 +23,8 @@ const (
 	loopModel   = "loop"   // calls the first tool loopTurns times, with loopBytes of arguments
 	streamModel = "stream" // streams streamTokens tokens, one every streamPause
 	slowModel   = "slow"   // never answers
+
+	countedModel = "gpt-4.1" // answers at once, and has a vocabulary that the node knows
 )
 
 const (
@@ -43,7 +45,7 @@ func (f *fakeModels) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/models", func(w http.ResponseWriter, _ *http.Request) {
 		list := []string{fmt.Sprintf(`{"id":%q,"object":"model","max_model_len":16000}`, smallModel)}
-		for _, name := range []string{chatModel, threeModel, loopModel, streamModel, slowModel} {
+		for _, name := range []string{chatModel, threeModel, loopModel, streamModel, slowModel, countedModel} {
 			list = append(list, fmt.Sprintf(`{"id":%q,"object":"model","max_model_len":1000000}`, name))
 		}
 		w.Header().Set("Content-Type", "application/json")
