@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/nexixai/agentos/internal/durable"
 )
 
 // namePrefix begins the name of everything that a place lists.
@@ -38,7 +39,7 @@ func (j *job) openFileStore(ctx context.Context) (*FileStore, error) {
 	f := &FileStore{Folder: folderName(j.o.ClusterID, j.target.Name), checkRoom: j.checkRoom, stored: map[string]bool{}}
 	f.at = j.at.folder(f.Folder)
 	if d, ok := f.at.(directory); ok {
-		if err := os.Mkdir(string(d), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := durable.Mkdir(string(d), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, err
 		}
 		d.clear("*")

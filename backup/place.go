@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/nexixai/agentos/internal/durable"
 )
 
 // place is where the backups of a target are.
@@ -79,37 +81,32 @@ func (d directory) put(ctx context.Context, name string, r io.Reader, size int64
 		d.clear(name[:strings.LastIndexByte(name, '-')+1] + "*.backup")
 	}
 	final := filepath.Join(string(d), name)
-	f, err := os.OpenFile(final+unfinished, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := durable.Begin(final + unfinished)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if err = errors.Join(err, f.Close()); err != nil {
+		if err != nil {
 			_ = os.Remove(f.Name())
 		}
 	}()
+
 	n, err := io.Copy(f, r)
 	if err == nil && n != size {
 		err = fmt.Errorf("incomplete write: %d of %d bytes", n, size)
 	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err != nil {
+	if err = errors.Join(err, durable.Close(f)); err != nil {
 		return err
 	}
+
 	checked := readBack(ctx, d, name+unfinished, check)
 	if checked != nil && !errors.Is(checked, errUnchecked) {
 		return checked
 	}
-	if err := os.Rename(f.Name(), final); err != nil {
+	if err := durable.Rename(f.Name(), final); err != nil {
 		return err
 	}
-	dir, err := os.Open(string(d))
-	if err != nil {
-		return err
-	}
-	return errors.Join(checked, dir.Sync(), dir.Close())
+	return checked
 }
 
 func (d directory) folder(name string) place { return directory(filepath.Join(string(d), name)) }

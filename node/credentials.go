@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/node/internal/datadir"
@@ -58,7 +59,7 @@ type foundingRecord struct {
 // loadCredentials reads the node's credentials, or creates them with a new cluster. Those of a node that still has to join one are
 // trusted by nobody.
 func (n *Node) loadCredentials() (*credentials, error) {
-	if err := os.MkdirAll(n.dir.Trust(""), 0o700); err != nil {
+	if err := durable.MkdirAll(n.dir.Trust(""), 0o700); err != nil {
 		return nil, fmt.Errorf("trust: %w", err)
 	}
 	c := new(credentials)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/process"
 	"github.com/nexixai/agentos/node/internal/datadir"
@@ -155,5 +156,5 @@ func LockOwner(dir string) (owner process.Identity, held bool, err error) {
 
 // WriteFile writes data to the named file atomically, with the given mode, and syncs it.
 func WriteFile(name string, data []byte, mode os.FileMode) error {
-	return datadir.WriteFile(name, data, mode)
+	return durable.Replace(name, data, mode)
 }

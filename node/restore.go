@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/bucket"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
@@ -281,7 +282,7 @@ func peek(o replica.Options, look func(storage.Snapshot) error) error {
 
 // reissueCredentials creates the node's credentials, signed by the CA of the restored cluster.
 func (n *Node) reissueCredentials(record registry.Cluster, seal *trust.SealKey) error {
-	if err := os.MkdirAll(n.dir.Trust(""), 0o700); err != nil {
+	if err := durable.MkdirAll(n.dir.Trust(""), 0o700); err != nil {
 		return err
 	}
 	authority, err := openAuthority(record, seal)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/process"
 )
 
@@ -33,7 +34,7 @@ type Dir struct {
 
 // Lock creates the directory if necessary, restricts its permissions to the owner, and locks it.
 func Lock(path string) (*Dir, error) {
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	if err := durable.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("failed to access the data directory: %w", err)
 	}
 	if err := restrict(path); err != nil {
@@ -108,43 +109,6 @@ func (d *Dir) Store() string { return filepath.Join(d.Path, StoreName) }
 
 // Trust returns the path of a file in the trust folder, or of the folder if name is empty.
 func (d *Dir) Trust(name string) string { return filepath.Join(d.Path, TrustName, name) }
-
-// WriteFile writes data to the named file atomically, with the given mode, and syncs it.
-func WriteFile(name string, data []byte, mode os.FileMode) error {
-	tmp := name + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Chmod(mode) // the temporary file may have existed with another mode
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Rename(tmp, name)
-	}
-	if err != nil {
-		os.Remove(tmp)
-		return err
-	}
-	return syncDir(filepath.Dir(name))
-}
-
-// syncDir makes file creations, renames and removals in a directory durable.
-func syncDir(name string) error {
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
-}
 
 // restrict makes the data directory accessible to its owner only. The root of a volume often belongs to another user, who lends it to
 // the node through a group, as Kubernetes does with fsGroup; then its mode can't be changed. The node can use it all the same,

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/tenancy/drill"
 )
 
@@ -97,7 +98,7 @@ func (d *Dir) WriteIdentity(who Identity) error {
 	if err != nil {
 		return err
 	}
-	if err := WriteFile(filepath.Join(d.Path, IdentityName), append(raw, '\n'), 0o600); err != nil {
+	if err := durable.Replace(filepath.Join(d.Path, IdentityName), append(raw, '\n'), 0o600); err != nil {
 		return fmt.Errorf("failed to access the data directory: %w", err)
 	}
 	return nil

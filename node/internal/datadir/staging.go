@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/nexixai/agentos/internal/durable"
 )
 
 // stagingName is the folder within a data directory that a restore works in. No node starts on a directory that has this
@@ -67,17 +69,12 @@ func (d *Dir) clear() error {
 
 // Finish moves the contents into place. The identity goes last, because it is what makes the directory a node's.
 func (s *Staging) Finish() error {
-	for _, step := range [][]string{{StoreName, TrustName}, {IdentityName}} {
-		for _, name := range step {
-			if err := os.Rename(filepath.Join(s.Path, name), filepath.Join(s.target.Path, name)); err != nil {
-				return err
-			}
-		}
-		if err := errors.Join(syncDir(s.target.Path), syncDir(s.Path)); err != nil {
+	for _, name := range []string{StoreName, TrustName, IdentityName} {
+		if err := durable.Rename(filepath.Join(s.Path, name), filepath.Join(s.target.Path, name)); err != nil {
 			return err
 		}
 	}
-	return errors.Join(syncDir(filepath.Dir(s.target.Path)), os.RemoveAll(s.Path))
+	return errors.Join(durable.SyncDir(filepath.Dir(s.target.Path)), os.RemoveAll(s.Path))
 }
 
 // Close unlocks the directory. After a failure it removes everything that was not there before.

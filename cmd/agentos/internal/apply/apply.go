@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/jsondiff"
 )
@@ -78,7 +79,7 @@ func (s *session) write(ctx context.Context, one *step) error {
 	}
 	if one.generatesSecret() {
 		// The empty file tells a later apply that the secret was lost, if this one is killed.
-		if err := os.WriteFile(s.secretFile(one), nil, 0o600); err != nil {
+		if err := durable.Write(s.secretFile(one), nil, 0o600); err != nil {
 			return err
 		}
 	}
@@ -179,7 +180,7 @@ func (s *session) checkSecretFiles() error {
 			return cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to overwrite %s: the file may contain a secret", s.secretFile(one)),
 				"move the file, or use a different --secrets-out directory")
 		default:
-			if err := os.MkdirAll(s.secretsOut, 0o700); err != nil {
+			if err := durable.MkdirAll(s.secretsOut, 0o700); err != nil {
 				return cli.UsageError("--secrets-out: %v", err)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/textfile"
@@ -168,14 +169,14 @@ func (e *export) write() error {
 				"export to a new directory, or run agentos diff to compare the existing files with the server")
 		}
 	}
-	if err := os.MkdirAll(e.dir, 0o755); err != nil {
+	if err := durable.MkdirAll(e.dir, 0o755); err != nil {
 		return err
 	}
 	for i, file := range e.Files {
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		if err := durable.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(file, e.contents[i], 0o644); err != nil {
+		if err := durable.Write(file, e.contents[i], 0o644); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/node"
 )
@@ -53,7 +54,7 @@ func (a *App) changeConfig(file string, v any, change func() error) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
 	}
 	lock, err := os.OpenFile(name+".lock", os.O_CREATE|os.O_RDWR, 0o600)

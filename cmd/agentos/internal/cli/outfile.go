@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/nexixai/agentos/internal/durable"
 )
 
 // OutFile is the file that --out names. It is opened before the node is called, so that a mistake in the name has no
@@ -39,7 +41,7 @@ func OpenOut(name string) (*OutFile, error) {
 			return nil, err
 		}
 	}
-	f, err := os.CreateTemp(filepath.Dir(replaces), "."+filepath.Base(replaces)+".*") // mode 0600
+	f, err := durable.BeginBeside(replaces)
 	if at, ok := errors.AsType[*fs.PathError](err); ok {
 		at.Path = name
 	}
@@ -87,18 +89,14 @@ func (o *OutFile) Commit() error {
 	if o.replaces == "" {
 		return o.Close()
 	}
-	if err := errors.Join(o.Sync(), o.Close()); err != nil {
+	if err := durable.Close(o.File); err != nil {
 		return err
 	}
-	if err := os.Rename(o.Name(), o.replaces); err != nil {
+	if err := durable.Rename(o.Name(), o.replaces); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(o.replaces))
 	o.replaces = ""
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return nil
 }
 
 // Discard removes a file that was not committed. It does nothing if o is nil, as without --out.

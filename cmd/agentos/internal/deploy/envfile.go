@@ -10,19 +10,22 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/node"
 )
 
 // writeEnvFile writes the environment file of a deployment, unless there is one: it belongs to the person who edits it.
 func writeEnvFile(name string) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	err := durable.WriteNew(name, []byte(envFileText()), 0o600)
 	if errors.Is(err, os.ErrExist) {
 		return nil
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+// envFileText returns a new environment file, in which every setting is a comment.
+func envFileText() string {
 	var b strings.Builder
 	b.WriteString(`# Settings of the deployment beside this file. "agentos up" wrote it once and never changes it.
 # Precedence: flags, environment, this file, defaults. Take away the "# " before a line to use it, then run
@@ -43,8 +46,7 @@ func writeEnvFile(name string) error {
 		}
 		fmt.Fprintf(&b, "# %s=%s\n", node.EnvName(s.Name), fleet.Default(s))
 	}
-	_, err = f.WriteString(b.String())
-	return errors.Join(err, f.Close())
+	return b.String()
 }
 
 // portNote precedes the base port that nuke keeps in the environment file, which distinguishes it from one that a person has set.

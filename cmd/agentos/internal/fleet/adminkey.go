@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 )
@@ -67,7 +68,7 @@ func TakeAdminKey(ctx context.Context, dataDir, secret string) (file string, err
 			if good, err := f.accepted(ctx, n, file); good || err != nil && !errors.Is(err, os.ErrNotExist) {
 				return "", err
 			}
-			if err := os.MkdirAll(f.path(keysName), 0o700); err != nil {
+			if err := durable.MkdirAll(f.path(keysName), 0o700); err != nil {
 				return "", err
 			}
 			return file, node.WriteFile(file, []byte(secret+"\n"), 0o600)

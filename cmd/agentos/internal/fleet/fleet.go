@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -142,7 +143,7 @@ func (f *Fleet) lock() (release func(), err error) {
 		return &FailedError{Phase: "preflight", Check: "state directory", Err: err, Next: "agentos up --state-dir DIR, " +
 			"with a writable directory"}
 	}
-	if err := os.MkdirAll(f.o.StateDir, 0o700); err != nil {
+	if err := durable.MkdirAll(f.o.StateDir, 0o700); err != nil {
 		return nil, unusable(err)
 	}
 	file, err := os.OpenFile(f.path(lockName), os.O_RDWR|os.O_CREATE, 0o600)

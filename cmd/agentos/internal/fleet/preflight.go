@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -66,7 +67,7 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 }
 
 func (f *Fleet) writable() error {
-	if err := os.MkdirAll(f.o.StateDir, 0o700); err != nil {
+	if err := durable.MkdirAll(f.o.StateDir, 0o700); err != nil {
 		return err
 	}
 	probe, err := os.CreateTemp(f.o.StateDir, ".probe-*")

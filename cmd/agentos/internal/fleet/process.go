@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/duration"
 	"github.com/nexixai/agentos/internal/process"
 	"github.com/nexixai/agentos/node"
@@ -70,7 +71,7 @@ func (f *Fleet) launch(p *phase, s *started) error {
 
 func (f *Fleet) exec(s *started) error {
 	dir := f.path(nodesName, s.node.StackID)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	out, err := os.OpenFile(f.logFile(s.node.StackID), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)

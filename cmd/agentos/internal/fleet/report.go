@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -109,12 +110,12 @@ func (f *Fleet) finish(r *Report, err error) error {
 
 // write writes the report to the report directory, as Markdown and as JSON. No two reports share a name.
 func (f *Fleet) write(r *Report) error {
-	if err := os.MkdirAll(f.o.ReportDir, 0o755); err != nil {
+	if err := durable.MkdirAll(f.o.ReportDir, 0o755); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
 	for at := r.EndedAt; ; at = at.Add(time.Second) {
 		base := filepath.Join(f.o.ReportDir, r.Action+"-"+at.Format("20060102-150405"))
-		file, err := os.OpenFile(base+".json", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+		err := durable.WriteNew(base+".json", nil, 0o644) // claims the name, which the report lists
 		if errors.Is(err, os.ErrExist) {
 			continue
 		}
@@ -125,12 +126,14 @@ func (f *Fleet) write(r *Report) error {
 		if r.Access != nil {
 			r.Access.Reports = f.reports()
 		}
-		enc := json.NewEncoder(file)
-		enc.SetIndent("", "  ")
-		if err := errors.Join(enc.Encode(r), file.Close()); err != nil {
+		text, err := json.MarshalIndent(r, "", "  ")
+		if err == nil {
+			err = durable.Write(base+".json", append(text, '\n'), 0o644)
+		}
+		if err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
-		if err := os.WriteFile(base+".md", []byte(r.markdown()), 0o644); err != nil {
+		if err := durable.Write(base+".md", []byte(r.markdown()), 0o644); err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/tenancy"
@@ -137,11 +138,11 @@ func createAgent(ctx context.Context, c *client.Client, a agent.Agent) (made boo
 
 // movePlatformKey moves the first key from the node's data directory to the directory of keys.
 func (f *Fleet) movePlatformKey(org planOrg) error {
-	if err := os.MkdirAll(f.path(keysName), 0o700); err != nil {
+	if err := durable.MkdirAll(f.path(keysName), 0o700); err != nil {
 		return err
 	}
 	from := filepath.Join(f.dataDir(org.Nodes[0].StackID), node.PlatformKeyName)
-	if err := os.Rename(from, f.keyFile(org, platformAdmin)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := durable.Rename(from, f.keyFile(org, platformAdmin)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/nexixai/agentos/internal/durable"
 )
 
 // Name is the name of the file.
@@ -49,14 +51,14 @@ func Protect(dir string, own ...string) error {
 		})
 	}
 	if !slices.ContainsFunc(entries, foreign) {
-		return os.WriteFile(name, []byte(everything), 0o644)
+		return durable.Write(name, []byte(everything), 0o644)
 	}
 
 	if len(rules) > 0 {
 		rules = append(rules, '\n')
 	}
 	rules = append(rules, header+"/"+strings.Join(own, "\n/")+"\n"...)
-	return os.WriteFile(name, rules, 0o644)
+	return durable.Write(name, rules, 0o644)
 }
 
 func isReadOnly(dir string) bool {
@@ -80,7 +82,7 @@ func addMissing(name, rules string, own []string) error {
 	if missing == "" {
 		return nil
 	}
-	return os.WriteFile(name, []byte(strings.TrimSuffix(rules, "\n")+"\n"+missing), 0o644)
+	return durable.Write(name, []byte(strings.TrimSuffix(rules, "\n")+"\n"+missing), 0o644)
 }
 
 // Remove deletes the file of Protect, if nothing else is left in dir.

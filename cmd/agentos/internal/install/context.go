@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/machine"
 	"github.com/nexixai/agentos/cmd/agentos/internal/production"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/textfile"
@@ -209,7 +209,7 @@ func (s *session) validAdminKey(ctx context.Context, c *access, chain production
 
 	aside := c.KeyDir + "." + time.Now().UTC().Format("20060102-150405")
 	s.say("the cluster refuses the key in %s, so that directory is now %s", c.KeyDir, aside)
-	return "", os.Rename(c.KeyDir, aside)
+	return "", durable.Rename(c.KeyDir, aside)
 }
 
 func (s *session) recoverAdminKey(ctx context.Context) (key string, err error) {
@@ -229,7 +229,7 @@ func (s *session) writeContext(ctx context.Context, c *access, chain production.
 		s.m.Changed = true
 	}
 
-	if err := os.MkdirAll(c.KeyDir, 0o700); err != nil {
+	if err := durable.MkdirAll(c.KeyDir, 0o700); err != nil {
 		return err
 	}
 	if err := node.WriteFile(c.CAFile, chain.PEM(), 0o644); err != nil { // first: it says whose keys these are

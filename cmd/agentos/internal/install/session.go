@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/gitignore"
 	"github.com/nexixai/agentos/cmd/agentos/internal/machine"
 	"github.com/nexixai/agentos/cmd/agentos/internal/production"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -149,7 +150,7 @@ func (s *session) hideFromGit() error {
 	if s.m.Packaged() {
 		return nil
 	}
-	if err := os.MkdirAll(s.m.Dir, 0o700); err != nil {
+	if err := durable.MkdirAll(s.m.Dir, 0o700); err != nil {
 		return err
 	}
 	return gitignore.Protect(s.m.Dir, "keys", "data", production.APICA, clusterIDFile, filepath.Base(s.m.Config))

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/secret"
 )
 
@@ -114,7 +115,7 @@ func (m *Machine) Write(name string, data []byte, readers Readers) error {
 	}
 
 	m.Changed = true
-	if err := replace(root, name, data, wanted); err != nil {
+	if err := durable.ReplaceIn(root, name, data, wanted.mode, wanted.owner, wanted.group); err != nil {
 		return fmt.Errorf("failed to write %s: %w", m.Path(name), err)
 	}
 	return nil
@@ -137,7 +138,7 @@ func (m *Machine) openDirs(dir string) (*os.Root, error) {
 	_, err := os.Stat(m.Dir)
 	isNew := errors.Is(err, fs.ErrNotExist)
 
-	if err := os.MkdirAll(m.Dir, 0o700); err != nil {
+	if err := durable.MkdirAll(m.Dir, 0o700); err != nil {
 		return nil, err
 	}
 	root, err := os.OpenRoot(m.Dir)
@@ -166,12 +167,9 @@ func (m *Machine) makeDirs(root *os.Root, dir string) error {
 	if err := m.makeDirs(root, filepath.Dir(dir)); err != nil {
 		return err
 	}
-	if err := root.Mkdir(dir, 0o700); err != nil {
-		return err
-	}
 
 	wanted := m.rightsFor(root, nil, Node)
-	return root.Lchown(dir, wanted.owner, wanted.group)
+	return durable.MkdirIn(root, dir, 0o700, wanted.owner, wanted.group)
 }
 
 // share lets the node's user enter a directory.
@@ -186,29 +184,4 @@ func (m *Machine) share(root *os.Root, dir string) error {
 		return nil
 	}
 	return errors.Join(root.Lchown(dir, -1, m.service.gid), root.Chmod(dir, info.Mode().Perm()|0o050))
-}
-
-// replace writes a file completely or not at all, and syncs it.
-func replace(root *os.Root, name string, data []byte, r rights) error {
-	temporary := name + ".new"
-	_ = root.Remove(temporary) // of an interrupted command
-
-	f, err := root.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Chown(r.owner, r.group), f.Chmod(r.mode), f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, root.Remove(temporary))
-	}
-	if err := root.Rename(temporary, name); err != nil {
-		return err
-	}
-
-	dir, err := root.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

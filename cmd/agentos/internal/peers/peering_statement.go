@@ -15,6 +15,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/receipt"
 )
@@ -323,29 +324,21 @@ func totalRows(t *cli.Table, standings ...receipt.Standing) {
 
 // exportStatements writes an export. The directory appears only when it is complete.
 func exportStatements(ctx context.Context, c *cli.Conn, dir string, found *client.Statements, standings []receipt.Standing) error {
-	part, err := os.MkdirTemp(filepath.Dir(dir), "."+filepath.Base(dir)+".*") // mode 0700
-	if at, ok := errors.AsType[*os.PathError](err); ok {
-		at.Path = dir
-	}
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(part)
-	x := exportWriter{c: c, dir: part, signers: []receipt.Signer{}, known: map[receipt.Hash]bool{}}
+	return durable.BuildDir(dir, func(part string) error { return writeStatements(ctx, c, part, found, standings) })
+}
+
+func writeStatements(ctx context.Context, c *cli.Conn, dir string, found *client.Statements, standings []receipt.Standing) error {
+	x := exportWriter{c: c, dir: dir, signers: []receipt.Signer{}, known: map[receipt.Hash]bool{}}
 	for i, s := range standings {
 		if err := x.ledger(ctx, found.Statements[i].PeeringID, s); err != nil {
 			return err
 		}
 	}
 	signers, _ := json.Marshal(x.signers)
-	err = errors.Join(
+	return errors.Join(
 		x.write(receipt.ManifestFile, found.Manifest), x.write(receipt.SignersFile, signers),
 		x.write(receipt.CSVFile, receipt.CSV(standings)),
 	)
-	if err != nil {
-		return err
-	}
-	return os.Rename(part, dir)
 }
 
 // exportWriter writes the files of an export, and collects the signers of its pages.
@@ -357,12 +350,12 @@ type exportWriter struct {
 }
 
 func (x *exportWriter) write(path string, data []byte) error {
-	return os.WriteFile(filepath.Join(x.dir, path), data, 0o600)
+	return durable.Write(filepath.Join(x.dir, path), data, 0o600)
 }
 
 // ledger writes a statement and its pages.
 func (x *exportWriter) ledger(ctx context.Context, peeringID string, s receipt.Standing) error {
-	if err := os.Mkdir(filepath.Join(x.dir, s.Ledger), 0o700); err != nil {
+	if err := durable.Mkdir(filepath.Join(x.dir, s.Ledger), 0o700); err != nil {
 		return err
 	}
 	err := eachPage(ctx, x.c, peeringID, s, func(number int64, page json.RawMessage, signers []json.RawMessage) error {

@@ -2,13 +2,11 @@ package production
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"net"
-	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -16,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/textfile"
@@ -76,7 +75,7 @@ func (a Answers) Write(name string) error {
 	if a.ConfigDir != "" || a.DataDir != "" {
 		fmt.Fprintf(&b, "config_dir: %q\ndata_dir: %q\n", a.ConfigDir, a.DataDir)
 	}
-	return create(name, b.String(), 0o644)
+	return durable.Create(name, []byte(b.String()), 0o644)
 }
 
 // Missing returns the names of the answers that are needed and not there.
@@ -222,22 +221,6 @@ func (a Answers) apart() error {
 		}
 	}
 	return nil
-}
-
-// create writes a new file, completely or not at all.
-func create(name, text string, mode os.FileMode) (err error) {
-	// Unlike os.CreateTemp and a later chmod, this respects the umask.
-	f, err := os.OpenFile(name+"."+rand.Text()+".tmp", os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.Remove(f.Name())) }()
-
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Link(f.Name(), name) // unlike a rename, it never replaces a file
 }
 
 // lines returns the lines on which the answers stand in a text: organization, nodes.ID, names[0]. It knows none of a text that isn't YAML;

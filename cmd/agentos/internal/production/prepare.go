@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/gitignore"
+	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -43,7 +44,7 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 	if err := a.validate(); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(filepath.Join(dir, "keys"), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Join(dir, "keys"), 0o700); err != nil {
 		return nil, err
 	}
 	if err := gitignore.Protect(dir, a.ownNames()...); err != nil {
@@ -64,7 +65,7 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 		if text, err = make(); err != nil {
 			return
 		}
-		if err = create(filepath.Join(dir, name), text, 0o600); err == nil {
+		if err = durable.Create(filepath.Join(dir, name), []byte(text), 0o600); err == nil {
 			made = append(made, name)
 		}
 	}

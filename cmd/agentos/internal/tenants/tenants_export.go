@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/exportdir"
+	"github.com/nexixai/agentos/internal/durable"
 )
 
 func tenantsExportCommand(a *cli.App) *cobra.Command {
@@ -34,19 +35,13 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 			if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
 				return cli.UsageError("cannot export to %s: the path already exists; pass a new directory to --out", dir)
 			}
-			part, err := os.MkdirTemp(filepath.Dir(dir), "."+filepath.Base(dir)+".*") // mode 0700
-			if err != nil {
-				return err
-			}
-			defer os.RemoveAll(part)
 			var lines map[string]int
-			err = a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
-				lines, err = writeExport(part, func(w io.Writer) error { return c.ExportTenant(cmd.Context(), args[0], w) })
-				return err
+			err := durable.BuildDir(dir, func(part string) error {
+				return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) (err error) {
+					lines, err = writeExport(part, func(w io.Writer) error { return c.ExportTenant(cmd.Context(), args[0], w) })
+					return err
+				})
 			})
-			if err == nil {
-				err = os.Rename(part, dir)
-			}
 			if err != nil {
 				return err
 			}
@@ -68,11 +63,12 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 func writeExport(dir string, send func(io.Writer) error) (lines map[string]int, err error) {
 	files := make(map[string]*bufio.Writer)
 	for _, f := range exportdir.Kinds() {
-		file, err := os.OpenFile(filepath.Join(dir, f.File), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		var file *os.File
+		file, err = durable.Begin(filepath.Join(dir, f.File))
 		if err != nil {
 			return nil, err
 		}
-		defer file.Close()
+		defer func() { err = errors.Join(err, durable.Close(file)) }()
 		files[f.Member] = bufio.NewWriter(file)
 	}
 	from, to := io.Pipe()
