@@ -14,7 +14,8 @@ const (
 	minRemembered = 1 << 10
 )
 
-// counter adds up the tokens of texts for one model. It is used for one count, which result ends.
+// counter adds up the tokens of texts for one model. It is used for one count, which must
+// end with endTurn.
 type counter struct {
 	model.Counting
 	codec *codec.Codec // nil: estimate
@@ -36,16 +37,11 @@ type countKey struct {
 	approximates bool
 }
 
-// result ends the count, and returns its total.
-func (c *counter) result() int64 {
-	c.endTurn()
-	return c.total
-}
-
 // overLimit reports whether the count may stop.
 func (c *counter) overLimit() bool { return c.Limit > 0 && c.total > c.Limit }
 
 func (c *counter) request(req *model.ChatRequest) int64 {
+	defer c.endTurn()
 	if c.Limit == 0 { // the memo must not get incomplete counts
 		c.history = req.Memo
 	}
@@ -63,7 +59,7 @@ func (c *counter) request(req *model.ChatRequest) int64 {
 	}
 	c.bytes(req.ResponseFormat)
 	c.bytes(req.FinalFormat)
-	return c.result()
+	return c.total
 }
 
 func (c *counter) message(m *model.Message) {

@@ -119,10 +119,11 @@ func (m *Meter) CountTexts(backend, name string, texts []string) (int64, bool) {
 		return n, true
 	}
 	c := m.counter(name)
+	defer c.endTurn()
 	for _, text := range texts {
 		c.text(text)
 	}
-	return c.result(), c.codec != nil && !c.cut
+	return c.total, c.codec != nil && !c.cut
 }
 
 // CountMessage implements model.Meter.
@@ -131,13 +132,14 @@ func (m *Meter) CountMessage(backend, name string, msg *model.Message) (int64, b
 		return WordsOf(msg), true
 	}
 	c := m.approximating(name)
+	defer c.endTurn()
 	c.message(msg)
 	c.text(msg.Reasoning)
 	for _, text := range msg.Commentary {
 		c.text(text)
 	}
 	// Vendors frame tool calls in their own ways, and may show only a summary of the reasoning.
-	return c.result(), c.codec != nil && !c.cut && len(msg.ToolCalls) == 0 && msg.Reasoning == ""
+	return c.total, c.codec != nil && !c.cut && len(msg.ToolCalls) == 0 && msg.Reasoning == ""
 }
 
 // Estimate estimates the number of tokens in s for a model whose tokenizer isn't known: one for every 3 bytes, which is more than
