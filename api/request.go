@@ -44,6 +44,9 @@ func (c *call) run(rt *router) error {
 	if err := c.identify(); err != nil {
 		return err
 	}
+	if err := c.checkWaiting(); err != nil {
+		return err
+	}
 	if err := c.find(rt); err != nil {
 		if rt == c.s.federation { // an unauthenticated caller must not even learn which paths exist
 			return cmp.Or(c.admitPeer(), err)

@@ -231,6 +231,8 @@ type Server struct {
 	waitsEnded  atomic.Bool
 
 	mediumBodies mediumBodies
+
+	refuseAll func() error // see WaitingOptions.RefuseAll
 }
 
 // New returns a Server that uses the services in o.

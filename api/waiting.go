@@ -32,7 +32,10 @@ type Initiator interface {
 type WaitingOptions struct {
 	Joins Joins
 	// Waits returns what the node waits for.
-	Waits  func() error
+	Waits func() error
+	// RefuseAll answers every request but those for /healthz and /readyz with the error of Waits.
+	RefuseAll bool
+
 	About  About
 	Logger *zap.Logger
 }
@@ -55,6 +58,9 @@ func NewWaiting(o WaitingOptions) (*Server, error) {
 		log: o.Logger, joins: o.Joins, streams: newStreams(maxStreams), fetches: newStreams(maxStreams),
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
 	}
+	if o.RefuseAll {
+		s.refuseAll = o.Waits
+	}
 	s.routes = slices.Clone(apiRoutes)
 	for i := range s.routes {
 		if r := &s.routes[i]; !r.Open {
@@ -71,6 +77,14 @@ func NewWaiting(o WaitingOptions) (*Server, error) {
 	s.admin, s.socket = s.public, s.public
 	s.joining, err = newRouter(joinRoutes)
 	return s, err
+}
+
+// checkWaiting returns the error with which a server refuses the request, if it refuses all but probes.
+func (c *call) checkWaiting() error {
+	if c.s.refuseAll == nil || c.r.URL.Path == "/healthz" || c.r.URL.Path == "/readyz" {
+		return nil
+	}
+	return c.s.refuseAll()
 }
 
 // initCluster handles a request to create the cluster.

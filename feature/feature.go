@@ -13,6 +13,10 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
+// Floor is the store version of the previous release. A node uses no store below it, so code needs no
+// gate for what that version has.
+const Floor = 21
+
 // A Feature is a capability that all members of a cluster have to support. Its value is the store
 // version that introduced it.
 type Feature int

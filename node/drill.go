@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/model"
@@ -37,8 +36,6 @@ func (o Options) drillState() (*drill.State, error) {
 		return nil, nil
 	case d.End:
 		return nil, refuse("end-drill", "must not be used with --drill")
-	case !feature.Drills.In(o.StoreVersion):
-		return nil, refuse("drill", "must be used with store version %d or later", int(feature.Drills))
 	}
 	unwanted := func(name string) bool { return !slices.Contains(o.Drill.Allow, name) }
 	return &drill.State{Allow: slices.DeleteFunc(drill.Permissions(), unwanted)}, nil
@@ -76,7 +73,7 @@ func runsInDrill(s *drill.State, task string) (runs, classified bool) {
 
 // admitTask implements leader.Monitor.Admit. No task sees the store before a pending renewal is in it.
 func (n *Node) admitTask(ctx context.Context, task string) bool {
-	if !n.awaitRenewal(ctx) || !n.awaitEligibility(ctx, task) {
+	if !n.awaitRenewal(ctx) || !n.admitAtFloor(ctx, task) || !n.awaitEligibility(ctx, task) {
 		return false
 	}
 	runs, _ := runsInDrill(n.drill(), task)

@@ -46,6 +46,7 @@ type Node struct {
 	cluster    clusterParts
 	federation federation
 	instance   instanceParts
+	floor      floorParts
 	renewing   chan struct{} // closed once the pending renewal is applied; nil without one
 
 	mu      sync.Mutex

@@ -38,6 +38,9 @@ func (n *Node) dependencies(context.Context) map[string]error {
 
 // unmetDependencies returns what /readyz reports as wrong, for the other members. It isn't nil.
 func (n *Node) unmetDependencies() map[string]string {
+	if reason := n.floor.reason.Load(); reason != nil {
+		return map[string]string{"node": reason.Message}
+	}
 	if !n.serving.Load() {
 		return map[string]string{"node": "This node is starting."}
 	}

@@ -52,7 +52,7 @@ func (n *Node) renewed(ctx context.Context) error {
 	if _, _, err := n.w.commands.members.Reset.Do(ctx, n.w.store, "", args); err != nil {
 		return fmt.Errorf("failed to store the cluster's metadata: %w", err)
 	}
-	again, err := n.w.directory.DeleteAgain(ctx, r.Deletions) // whatever the store's version: an earlier release would bring them back for good
+	again, err := n.w.directory.DeleteAgain(ctx, r.Deletions)
 	if err != nil {
 		return fmt.Errorf("failed to remove previously deleted tenants from the restored data: %w", err)
 	}

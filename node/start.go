@@ -36,6 +36,7 @@ import (
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/node/internal/metrics"
+	"github.com/nexixai/agentos/node/internal/migrate"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/ledger"
@@ -173,7 +174,7 @@ func define() commands {
 	c.members = registry.Define(reg)
 	c.peerings = registry.DefinePeerings(reg)
 	c.toolAuth = toolauth.Define(reg, c.agent)
-	c.toolSeal = defineToolSealing(reg, c.agent)
+	c.toolSeal = toolseal.Define(reg, c.agent)
 	c.routes = placement.Define(reg)
 	c.offers = offer.Define(reg, c.agent, c.routes)
 	c.reports = registry.DefineReports(reg)
@@ -181,6 +182,7 @@ func define() commands {
 	c.ledger = defineLedger(reg, c.forward)
 	c.peerings.OnReattach(ledger.Reattach)
 	c.peerings.OnRevoke(ledger.Revoke)
+	migrate.Declare(reg, c.agent)
 	return c
 }
 
@@ -200,6 +202,7 @@ func (n *Node) parts() []func(context.Context) error {
 		n.openOutside,      // the clients for tools and webhooks
 		n.openAgents,       // Stack A
 		n.startMembership,  // from here on the node votes, leads and follows
+		n.reachFloor,       // a store of an older release is upgraded before anything uses it
 		n.seed,             // what a first start creates
 		n.watchEligibility, // whether its configuration lets it take work
 		n.openAPI,          // the handlers

@@ -34,6 +34,7 @@ type serviceStore interface {
 // openStore opens the store, or creates it in a directory that doesn't have one yet.
 func (n *Node) openStore(ctx context.Context) error {
 	who := n.dir.id
+	n.floor.reached = make(chan struct{})
 	there, err := replica.Exists(nil, n.dir.Store())
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
@@ -46,6 +47,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		Dir: n.dir.Store(), ServerID: who.ServerID, ClusterID: who.ClusterID, Registry: n.w.commands.registry,
 		Bootstrap: !there && !who.Joined, Stream: n.cluster.transport.Stream(), Forward: &n.cluster, Fast: n.o.Timing == "fast", DiskFloorBytes: int64(n.o.DiskFloor), Logger: n.log,
 		ReserveBytes: int64(n.o.DiskFloor / 2), Essential: essential,
+		Admit:      n.admitCommand,
 		Urgent:     func(kind string) bool { return kind == queue.RenewCommand },
 		HasRoom:    func(serverID string) bool { return n.cluster.membership.HasRoom(serverID) }, // opened before the store starts
 		Room:       func(serverID string) (int64, bool) { return n.cluster.membership.Room(serverID) },

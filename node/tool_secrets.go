@@ -10,18 +10,10 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolseal"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/eligibility"
-	"github.com/nexixai/agentos/peer/registry"
-	"github.com/nexixai/agentos/storage"
 )
-
-func defineToolSealing(reg *storage.Registry, catalog *agent.Commands) *toolseal.Commands {
-	reg.Declare(registry.Migration{Feature: feature.SealedTools, Apply: toolseal.Request})
-	return toolseal.Define(reg, catalog)
-}
 
 func (n *Node) openToolSealing() {
 	task := toolseal.Start(toolseal.Options{

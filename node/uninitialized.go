@@ -73,6 +73,17 @@ func (n *Node) awaitCluster(ctx context.Context) error {
 		return err
 	}
 	n.serveJoins(s.JoinHandler())
+	if err := n.serveWaiting(ctx, s); err != nil {
+		return err
+	}
+	if err := w.run(ctx); err != nil {
+		return err
+	}
+	return n.readCredentials(n.cluster.credentials)
+}
+
+// serveWaiting opens the listeners of a node that can't serve yet, or replaces their handlers.
+func (n *Node) serveWaiting(ctx context.Context, s *api.Server) error {
 	n.serveSocket(ctx, s.SocketHandler())
 	if err := n.serveHTTP(ctx, "admin", n.o.AdminListen, s.AdminHandler()); err != nil {
 		return err
@@ -80,11 +91,9 @@ func (n *Node) awaitCluster(ctx context.Context) error {
 	if err := n.serveHTTP(ctx, "api", n.o.APIListen, s.Handler()); err != nil {
 		return err
 	}
+
 	n.notify("READY=1\nSTATUS=waits for a cluster; /readyz says why")
-	if err := w.run(ctx); err != nil {
-		return err
-	}
-	return n.readCredentials(n.cluster.credentials)
+	return nil
 }
 
 // run asks for admission until the node belongs to a cluster.

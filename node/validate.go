@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/internal/safehttp"
@@ -40,6 +41,9 @@ func (o Options) Validate() error {
 	}
 	if _, err := o.federationProxy(); err != nil {
 		faults = append(faults, err)
+	}
+	if o.StoreVersion < feature.Floor {
+		faults = append(faults, refuse("store-version", "must be at least %d", feature.Floor))
 	}
 	if o.Mode == Prod {
 		faults = append(faults, o.validateProd())

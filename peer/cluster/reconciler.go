@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
@@ -84,7 +85,9 @@ func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 	if t, ok := r.m.o.Members.TransferRequest(); ok {
 		return true, r.transfer(ctx, t.To)
 	}
-	if u := r.m.o.Members.Upgrade(); u.Supported > u.InUse && time.Since(u.Since) >= r.m.o.FinalizeAfter {
+	u := r.m.o.Members.Upgrade()
+	pending := u.InUse >= feature.Floor && u.Supported > u.InUse // below the floor, FloorRaiser decides
+	if pending && time.Since(u.Since) >= r.m.o.FinalizeAfter {
 		if err := r.m.raiseVersion(ctx); err != nil && ctx.Err() == nil {
 			r.log.Warn("failed to upgrade store format version; will retry", zap.Error(err))
 		}

@@ -28,7 +28,6 @@ func Define(reg *storage.Registry, agents *agent.Commands, routes *placement.Com
 	c.add = storage.Define(reg, "offer.add", c.evalAdd)
 	c.remove = storage.Define(reg, "offer.remove", evalRemove)
 	reg.Declare(agent.OnDelete(removeAll))
-	reg.Declare(registry.Migration{Feature: feature.SharedNamespaces, Apply: c.recordNamespaces})
 	return c
 }
 

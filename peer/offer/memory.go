@@ -8,7 +8,6 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -56,23 +55,6 @@ func share(r storage.Reader, o *registry.Offer, used []string, consent consent) 
 	case consent == given || o.SharesAnyNamespace(): // the upgrade had no room for it
 		o.SharedNamespaces = used
 	}
-}
-
-// recordNamespaces limits each consent that names no namespaces to those that its agent shares now.
-// Nothing may block the upgrade: an agent that can't be read gives no consent, and an offer that the
-// command has no room for stays as it is until it is next changed.
-func (c *Commands) recordNamespaces(tx storage.Tx) error {
-	offers, err := registry.ListOffers(tx, "")
-	offers = slices.DeleteFunc(offers, func(o registry.Offer) bool { return !o.SharesAnyNamespace() })
-	leader.Batch(tx, len(offers), func(i int) error {
-		o := &offers[i]
-		o.SharedNamespaces = []string{}
-		if reached, err := reach.Of(tx, c.agents, o.TenantID, o.AgentID); err == nil {
-			o.SharedNamespaces = reached.SharedNamespaces()
-		}
-		return o.Save(tx)
-	})
-	return err
 }
 
 // newScopes returns the scopes that g gains for runs under o. It refuses a request that would share

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -103,7 +102,10 @@ func (m migrations) resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 	if err := jsonkv.Set(tx, memberKeys+self.StackID, self); err != nil {
 		return Cluster{}, err
 	}
-	wasDrill, err := m.setDrill(tx, r, members)
+	if _, err := m.raiseToFloor(tx, r.By); err != nil { // the steps of a restore that follow need the floor
+		return Cluster{}, err
+	}
+	wasDrill, err := setDrill(tx, r, members)
 	if err != nil {
 		return Cluster{}, err
 	}
@@ -115,7 +117,7 @@ func (m migrations) resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 }
 
 // setDrill stores or deletes the state of a drill, and reports whether the cluster was one before.
-func (m migrations) setDrill(tx storage.Tx, r Reset, former []Member) (wasDrill bool, err error) {
+func setDrill(tx storage.Tx, r Reset, former []Member) (wasDrill bool, err error) {
 	old, err := drill.Get(tx)
 	if err != nil || r.Drill == nil {
 		tx.Delete(drill.Key)
@@ -127,11 +129,7 @@ func (m migrations) setDrill(tx storage.Tx, r Reset, former []Member) (wasDrill 
 			state.OriginalAddrs = append(state.OriginalAddrs, former[i].ClusterAddr)
 		}
 	}
-	// Earlier releases know no drills, so they must neither join this one nor restore its backups.
-	if _, err := m.raiseVersion(tx, r.By); err != nil {
-		return false, err
-	}
-	return old != nil, cmp.Or(feature.Drills.Require(tx), jsonkv.Set(tx, drill.Key, state))
+	return old != nil, jsonkv.Set(tx, drill.Key, state)
 }
 
 // GetCluster reads the cluster's record.

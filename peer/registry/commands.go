@@ -27,6 +27,7 @@ type Commands struct {
 	PutToken            storage.Call[NewToken, JoinToken]
 	RequestTransfer     storage.Call[TransferRequest, TransferRequest]
 	RaiseVersion        storage.Call[tenancy.By, int]
+	RaiseToFloor        storage.Call[tenancy.By, int]
 	// The commands for join secrets are unknown to leaders of releases without them (OutdatedLeader).
 	PutSecret    storage.Call[NewSecret, JoinSecret]
 	RevokeSecret storage.Call[SecretRevocation, JoinSecret]
@@ -55,6 +56,7 @@ func Define(reg *storage.Registry) *Commands {
 		PutToken:            storage.Define(reg, "cluster.token.put", putToken),
 		RequestTransfer:     storage.Define(reg, "cluster.wish", requestTransfer),
 		RaiseVersion:        storage.Define(reg, "cluster.version.raise", migrations{reg}.raiseVersion),
+		RaiseToFloor:        storage.Define(reg, "cluster.version.floor", migrations{reg}.raiseToFloor),
 
 		PutSecret:    storage.Define(reg, "cluster.secret.put", putSecret),
 		RevokeSecret: storage.Define(reg, "cluster.secret.revoke", revokeSecret),

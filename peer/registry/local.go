@@ -177,3 +177,7 @@ func (p *PeeringCache) Sync(ctx context.Context) error { return p.cache.Sync(ctx
 
 // isLocalRecord is Peering.IsLocal without decoding.
 func isLocalRecord(raw []byte) bool { return bytes.Contains(raw, []byte(`"local":{`)) }
+
+// AllLocalPeerings returns the local peerings of all tenants. With an error, it returns those that it
+// has read before.
+func AllLocalPeerings(r storage.Reader) ([]Peering, error) { return searchRecords(r, true, "local") }

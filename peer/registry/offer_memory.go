@@ -49,6 +49,11 @@ func (m grantMemory) save(tx storage.Tx, peeringID string) error {
 	return jsonkv.Set(tx, grantMemoryKeys+peeringID, m)
 }
 
+// IncludeBuyerMemory lets the buyer of a local peering use private memory without scopes.
+func IncludeBuyerMemory(tx storage.Tx, p *Peering) error {
+	return grantMemory{p.Local.BuyerID: memoryIncluded}.save(tx, p.ID)
+}
+
 // InheritPrivateMemory includes private memory in an offer that creates its grant in p. Any other
 // offer follows its grant, so that a narrowed grant gains nothing by a new offer.
 func (o *Offer) InheritPrivateMemory(r storage.Reader, p *Peering) error {

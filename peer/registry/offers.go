@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -167,7 +166,6 @@ func declareOffers(reg *storage.Registry) {
 		tenancy.ExportJSON(tenancy.Whole[Offer]))
 	tenancy.Derived.Declare(reg, offerIndex+"{peering}/{partner}/{agent}/{tenant}")
 	tenancy.Platform.Declare(reg, grantMemoryKeys+"{peering}")
-	reg.Declare(Migration{Feature: feature.PrivateMemory, Apply: includePrivateMemory})
 }
 
 // OfferPrefix returns the prefix of the keys of a tenant's offers.

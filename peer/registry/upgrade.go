@@ -2,6 +2,7 @@ package registry
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
@@ -162,10 +163,10 @@ const firstVersion = 1
 // storeVersion returns the highest store version that the member's binary supports.
 func (m *Member) storeVersion() int { return max(m.StoreVersion, firstVersion) }
 
-// A Migration is part of the command that gives the cluster a feature. A package whose records have
-// to change then declares one in the registry.
+// A Migration is part of the command that raises the store to its Version. Package
+// node/internal/migrate declares all of them in the registry.
 type Migration struct {
-	Feature feature.Feature
+	Version int
 	Apply   func(tx storage.Tx) error
 }
 
@@ -176,18 +177,43 @@ type migrations struct{ reg *storage.Registry }
 // that is then in force. The version never decreases, because newer data may already be anywhere in the store.
 func (m migrations) raiseVersion(tx storage.Tx, by tenancy.By) (int, error) {
 	u, err := GetUpgrade(tx)
-	if err != nil || u.Supported == u.InUse {
-		return u.InUse, err
+	if err != nil {
+		return 0, err
 	}
-	for _, one := range storage.Declared[Migration](m.reg) {
-		if one.Feature.In(u.InUse) || !one.Feature.In(u.Supported) {
+	return m.raiseTo(tx, u.Supported, by)
+}
+
+// raiseToFloor raises the cluster's version to feature.Floor, whatever its members support. That is
+// safe because every release stops when it sees a version above its own.
+func (m migrations) raiseToFloor(tx storage.Tx, by tenancy.By) (int, error) {
+	return m.raiseTo(tx, feature.Floor, by)
+}
+
+// raiseTo applies the migrations up to version, and returns the version that is then in force.
+func (m migrations) raiseTo(tx storage.Tx, version int, by tenancy.By) (int, error) {
+	inUse, err := feature.StoreVersion(tx)
+	if err != nil || inUse >= version {
+		return inUse, err
+	}
+
+	for _, migration := range storage.Declared[Migration](m.reg) {
+		if migration.Version <= inUse || migration.Version > version {
 			continue
 		}
-		if err := one.Apply(tx); err != nil {
-			return u.InUse, err
+		if err := migration.Apply(tx); err != nil {
+			return inUse, err
 		}
 	}
-	return u.Supported, putAudited(tx, versionKey, u.Supported, by, "cluster.store_version", "cluster", map[string]any{"from": u.InUse, "to": u.Supported})
+
+	details := map[string]any{"from": inUse, "to": version}
+	return version, putAudited(tx, versionKey, version, by, "cluster.store_version", "cluster", details)
+}
+
+// BelowFloor returns the members whose binaries don't support feature.Floor.
+func BelowFloor(members []Member) []Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool {
+		return m.State == Removed || m.storeVersion() >= feature.Floor
+	})
 }
 
 // CheckStoreVersion returns fault.UnsupportedCapability if the cluster's version is higher than own, the highest version that the

@@ -80,6 +80,9 @@ type Options struct {
 	ReserveBytes int64
 	// Essential reports whether commands of a kind are taken below DiskFloorBytes too; nil means that none are.
 	Essential func(kind string) bool
+	// Admit, if set, is called before a command is sent to the leader or queued there. An error refuses
+	// the command. Admit must not block.
+	Admit func(kind string) error
 	// Urgent reports whether commands of a kind overtake those that wait, here and at the leader; nil
 	// means that none do. Urgent commands must be few and small.
 	Urgent func(kind string) bool

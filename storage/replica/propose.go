@@ -117,6 +117,11 @@ func (s *Store) submit(p *proposal) (submitted bool, err error) {
 		return leads, nil
 	}
 
+	if s.o.Admit != nil && !p.readBarrier {
+		if err := s.o.Admit(p.cmd.Kind); err != nil {
+			return false, err
+		}
+	}
 	if err := s.checkRoom(p); err != nil && s.queue.isOpen() {
 		return false, err
 	}

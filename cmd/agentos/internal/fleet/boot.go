@@ -41,6 +41,10 @@ func (f *Fleet) boot(ctx context.Context, p *phase) error {
 // majority is back. All others join them after that: new ones, and those whose data directory was lost. Only the very first start
 // creates a cluster.
 func (f *Fleet) bootOrg(ctx context.Context, p *phase, org planOrg) error {
+	if _, err := f.stopIfBelowFloor(ctx, p, org); err != nil {
+		return err
+	}
+
 	var members, joiners []planNode
 	for _, n := range org.Nodes {
 		if data := f.dataDir(n.StackID); node.HoldsNode(data) && !node.AwaitsJoin(data) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/nexixai/agentos/node"
 )
@@ -89,6 +90,17 @@ func (f *Fleet) restartNodes(ctx context.Context, p *phase, chosen func(planNode
 		}
 	}
 	return f.each(func(org planOrg) error {
+		isSpared := func(n planNode) bool { return !chosen(n) }
+		if !slices.ContainsFunc(org.Nodes, isSpared) {
+			stopped, err := f.stopIfBelowFloor(ctx, p, org)
+			if err != nil {
+				return err
+			}
+			if stopped {
+				return f.bootOrg(ctx, p, org)
+			}
+		}
+
 		for _, n := range org.Nodes {
 			if !chosen(n) {
 				continue
