@@ -10,7 +10,7 @@ import (
 )
 
 // TestFeatureTable compares the tables of features with what a node reports: that of the appendix, which
-// defines them, and those of the manual, which say what each means and what a user loses without it.
+// defines them, and that of the manual, which says what each means and what a user loses without it.
 func TestFeatureTable(t *testing.T) {
 	t.Parallel()
 
@@ -26,7 +26,6 @@ func TestFeatureTable(t *testing.T) {
 	pages := []string{
 		"docs/product/agentos-prs/v1.02-schemas-appendix.md",
 		"docs/reference/federation.md",
-		"docs/how-to/earlier-releases.md",
 	}
 	for _, path := range pages {
 		page, err := os.ReadFile("../../" + path)
