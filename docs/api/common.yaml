@@ -121,7 +121,7 @@ components:
       description: The fields of the request's body that mean nothing here, by their paths; at least the first ten, separated by commas.
       schema: {type: string}
     Edition:
-      description: Names the definition as it is now, for `If-Match`. Absent if it can't be changed, or before store version 5.
+      description: Names the definition as it is now, for `If-Match`. Absent if it can't be changed.
       schema: {type: string}
     Replayed:
       description: The answer is the one that was given to this idempotency key before.

@@ -1443,7 +1443,7 @@ paths:
       description: >-
         Grants, offers and routes stay. Open runs between the two organisations fail with the reason `peer_restored`, the former cluster is
         refused, and new ledgers begin. With the present `cluster_id`, only stopped ledgers are replaced. 409 if the peering isn't active or
-        suspended; 409 `unsupported_capability` below store version 9, or if the other side's cluster lacked the feature `reattach`.
+        suspended; 409 `unsupported_capability` if the other side's cluster lacked the feature `reattach`.
         409 `conflict` with the reason `cluster_not_seen` if the other side hasn't shown that id; `details.seen` has those that it has shown.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
@@ -1494,8 +1494,7 @@ paths:
       summary: Replace the CA by which the other organisation's nodes are verified
       description: >-
         An organisation that replaces its CA tells its peers itself, also those that were away. This is for an operator who doesn't wait for that after a
-        leaked key, or whose peer was restored from a backup with another CA. Grants, runs and agreements stay. 409 if the peering isn't active or suspended, and
-        409 `unsupported_capability` while the cluster's store version is below 5.
+        leaked key, or whose peer was restored from a backup with another CA. Grants, runs and agreements stay. 409 if the peering isn't active or suspended.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -1542,7 +1541,7 @@ paths:
       operationId: peeringsIntroduce
       summary: Give or withdraw the consent to introductions
       description: >-
-        409 unless the peering is active or suspended, and 409 `unsupported_capability` below store version 9.
+        409 unless the peering is active or suspended.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -2493,9 +2492,9 @@ paths:
       summary: Propose the amount that ends a line's dispute
       description: >-
         It replaces this side's earlier proposal for the line. Once the partner has proposed the same, both sign an adjustment line.
-        With a buyer in this cluster, it needs no second proposal, and can also lower an agreed line (store version 19).
+        With a buyer in this cluster, it needs no second proposal, and can also lower an agreed line.
         409 `conflict` for any other line that isn't disputed, if the line has been adjusted, if the ledger isn't open, or if it has 100 proposals;
-        409 `unsupported_capability` below store version 10, or without the feature `settlement`.
+        409 `unsupported_capability` without the feature `settlement`.
       tags: [receipts]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -3319,8 +3318,8 @@ components:
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
         receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none, and a priced run is refused."}
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
-        buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`.}
-        refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`.}
+        buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`. A node applies them to every run with `settlement`.}
+        refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`. A node applies them to every run with `settlement`.}
         default_deadline: {type: boolean, default: false, description: "With the feature `time_limits`: the buyer hasn't chosen the deadline, so it doesn't count as the buyer's limit."}
         max_timeout_ms: {type: integer, format: int64, minimum: 0, description: "With `default_deadline`: the longest timeout that the origin adopts from `run.extended`. If it is absent or 0, the origin adopts none."}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
@@ -4392,12 +4391,12 @@ components:
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
-            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Needs store version 20."}
+            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them."}
             adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
-            restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Needs store version 20."}
-            on_failure: {type: string, enum: [none, avoid, replace], description: "With `avoid`, a target that fails runs is ranked after the others. `replace` also replaces a forwarded run that fails there, and needs `repeatable` in all accepted terms. Omitted, it keeps its stored value. Needs store version 21."}
+            restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions."}
+            on_failure: {type: string, enum: [none, avoid, replace], description: "With `avoid`, a target that fails runs is ranked after the others. `replace` also replaces a forwarded run that fails there, and needs `repeatable` in all accepted terms. Omitted, it keeps its stored value."}
             slow_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "With `on_failure`: the time after which a run counts as a failure of its target, 100 and more, or 0 for no limit. Omitted, it keeps its stored value."}
-            sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Omitted, it keeps its stored value; without one, `on_failure` implies `session`. Needs store version 21."}
+            sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Omitted, it keeps its stored value; without one, `on_failure` implies `session`."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}

@@ -3510,7 +3510,7 @@ paths:
           in: query
           description: >-
             Also erases what the tenant's runs have left at its sellers in this cluster, even if the tenant was deleted before.
-            Statements stay. 409 `unsupported_capability` below store version 19.
+            Statements stay.
           schema: {type: boolean, default: false}
       responses:
         "202":
@@ -4113,8 +4113,8 @@ paths:
       tags: [admin]
       summary: Say how long audit records are to be kept
       description: >-
-        Older records are deleted from the beginning of the chain. A signed record stands for them, which verifiers of earlier releases
-        don't know. What is left out means for ever.
+        Older records are deleted from the beginning of the chain. A signed record stands for them.
+        What is left out means for ever.
       security:
         - bearer: []
         - apiKey: []
@@ -4299,7 +4299,7 @@ paths:
       summary: Replace the CA that signs the nodes' certificates
       description: >-
         The members get certificates of the new CA, and the peers are told; `ca` in the cluster says how far they are. The former CA is trusted until all have
-        followed. While it is, this changes nothing. 409 `unsupported_capability` while the store version is below 5, or if peers haven't said that they can
+        followed. While it is, this changes nothing. 409 `unsupported_capability` if peers haven't said that they can
         follow: `details.peerings` names them.
       security:
         - bearer: []
@@ -4645,8 +4645,6 @@ paths:
       operationId: joinSecretsCreate
       tags: [admin]
       summary: Make a secret with which named nodes join whenever they need to
-      description: >-
-        503 with `service` `version` while the leader runs a release without join secrets.
       security:
         - bearer: []
         - apiKey: []
@@ -5480,7 +5478,7 @@ paths:
       tags: [admin]
       summary: Have the cluster write backups to a place, by a schedule
       description: >-
-        A new place, or a new `secret_access_key`, gets a backup at once. If that fails within three seconds, the answer says why. The cluster has to use store version 5.
+        A new place, or a new `secret_access_key`, gets a backup at once. If that fails within three seconds, the answer says why.
       security:
         - bearer: []
         - apiKey: []
@@ -5652,7 +5650,7 @@ paths:
       tags: [admin]
       summary: Keep the bytes of new files in a bucket
       description: >-
-        The node first writes, reads and deletes an object there. The cluster has to use store version 13.
+        The node first writes, reads and deletes an object there.
       security:
         - bearer: []
         - apiKey: []
@@ -8011,7 +8009,7 @@ components:
       properties:
         model_ref: {type: string}
         text: {type: string, description: What comes after the pieces before.}
-        offset: {type: integer, minimum: 0, description: "The number of UTF-8 bytes of the model call's text before `text`. Earlier releases omit it."}
+        offset: {type: integer, minimum: 0, description: "The number of UTF-8 bytes of the model call's text before `text`. A peer may omit it."}
     ModelCompletedPayload:
       type: object
       required: [model_ref, operation, status, usage, latency_ms, policy_outcome, route, output, error]
@@ -9479,7 +9477,7 @@ components:
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
-        issued_by: {type: string, description: The principal that issued the key. Absent for keys from before store version 20.}
+        issued_by: {type: string, description: The principal that issued the key. Absent for old keys that have no record of it.}
         rotated_by: {type: array, items: {type: string}, description: The principals that got one of its current secrets by rotating it.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -9497,7 +9495,7 @@ components:
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
-        issued_by: {type: string, description: The principal that issued the key. Absent for keys from before store version 20.}
+        issued_by: {type: string, description: The principal that issued the key. Absent for old keys that have no record of it.}
         rotated_by: {type: array, items: {type: string}, description: The principals that got one of its current secrets by rotating it.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -9971,7 +9969,7 @@ components:
           additionalProperties: true
           description: >-
             The provider's own fields, which are added to each chat request of the model; at most 16 KiB. The node's own fields
-            win. It must not set the model, the number of answers or the output limit. Needs store version 19.
+            win. It must not set the model, the number of answers or the output limit.
     BackendPut:
       type: object
       required: [backend]
@@ -10138,7 +10136,7 @@ components:
                 admin_console_url:
                   type: string
                   maxLength: 1024
-                  description: "Where browsers find the console of the admin listener, such as `https://127.0.0.1:8424`. Left out: a sign-in there ends at `console_url`. Needs store version 21."
+                  description: "Where browsers find the console of the admin listener, such as `https://127.0.0.1:8424`. Left out: a sign-in there ends at `console_url`."
                 scopes:
                   type: array
                   nullable: true
