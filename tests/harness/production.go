@@ -14,6 +14,9 @@ type ProductionCluster struct {
 	*Cluster
 	// CAFile has the certificate that verifies the API of each node.
 	CAFile string
+	// SealKeyFile has the cluster's seal key, and Args are the flags of its nodes.
+	SealKeyFile string
+	Args        []string
 }
 
 // NewProductionCluster is like NewCluster for nodes in mode prod.
@@ -34,17 +37,18 @@ func NewProductionOrganization(tb testing.TB, binary string, starter *Starter, n
 	c.apiTLS.RootCAs.AddCert(ca.cert)
 	c.env = []string{"SSL_CERT_FILE=" + ca.CertFile} // the nodes trust this CA as they would a public CA
 
+	sealKeyFile := writeFile(tb, c.dir, "seal.key", randomKey())
 	args = append([]string{
 		"--mode=prod", "--timing=standard", "--organization=" + c.Organization,
 		"--api-tls-cert-file=" + pemFile, "--api-tls-key-file=" + pemFile,
-		"--seal-key-file=" + writeFile(tb, c.dir, "seal.key", randomKey()),
+		"--seal-key-file=" + sealKeyFile,
 		"--gossip-key-file=" + writeFile(tb, c.dir, "gossip.key", randomKey()),
 	}, args...)
 	for i := range count {
 		c.AddNode(tb, fmt.Sprintf("stk_n%d", i+1), args...)
 	}
 	c.AwaitVoters(tb, min(count, 5))
-	return &ProductionCluster{Cluster: c, CAFile: ca.CertFile}
+	return &ProductionCluster{Cluster: c, CAFile: ca.CertFile, SealKeyFile: sealKeyFile, Args: args}
 }
 
 // Env returns the variables with which the command line uses a key at a node's URL or AdminURL.

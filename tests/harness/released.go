@@ -70,6 +70,19 @@ func ReleasedBinary(tb testing.TB, commit string) string {
 // benchmark, and kept in bin/releases.
 func BuildRelease(tb testing.TB, commit string) string {
 	tb.Helper()
+	return buildRelease(tb, commit, commit, "")
+}
+
+// StampedRelease returns the path of the latest release's binary, built to support no higher store
+// version. It stands for an older release, whose layouts it writes.
+func StampedRelease(tb testing.TB, storeVersion int) string {
+	tb.Helper()
+	name := fmt.Sprintf("%s-v%d", LatestRelease, storeVersion)
+	return buildRelease(tb, LatestRelease, name, fmt.Sprintf("-X main.storeVersion=%d", storeVersion))
+}
+
+func buildRelease(tb testing.TB, commit, name, ldflags string) string {
+	tb.Helper()
 	Needs(tb, "git") // also if the binary exists, so that the same tests need it in every run
 	must := func(err error) {
 		tb.Helper()
@@ -79,14 +92,14 @@ func BuildRelease(tb testing.TB, commit string) string {
 	}
 	root, err := Root()
 	must(err)
-	path := filepath.Join(root, "bin", "releases", runtime.Version(), "agentos-"+commit)
+	path := filepath.Join(root, "bin", "releases", runtime.Version(), "agentos-"+name)
 	must(os.MkdirAll(filepath.Dir(path), 0o755))
 	lock, err := os.Create(path + ".lock")
 	must(err)
 	defer lock.Close()
 	must(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
 	if _, err := os.Stat(path); err != nil {
-		build(tb, Checkout(tb, commit), "./cmd/agentos", path+".new", "")
+		build(tb, Checkout(tb, commit), "./cmd/agentos", path+".new", ldflags)
 		must(os.Rename(path+".new", path))
 	}
 	return path

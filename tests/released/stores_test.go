@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,12 +26,14 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// storeCommits are the commits whose binaries wrote the fixtures of store versions 1, 2, and so on.
-var storeCommits = []string{
-	harness.FirstRelease, "17366f2", "ab6c66b", "27d159f", harness.SecondRelease, "476a9328", "8d4ab5c4", "848e1f21",
-	"37a82de0", "fc487da1", "8832a2ec", "69412261", "34b76c48", "1a0dfc2b", "0ec9ca6e", "e9ef616a", "b908835b",
-	"3dcad1ab", "988f1a30", "f7e66514", "c7815dd6",
+// storeCommits are the commits whose binaries wrote the fixtures, by store version. Each released
+// version has a fixture, and so has the newest.
+var storeCommits = map[int]string{
+	1: harness.FirstRelease, 5: harness.SecondRelease, 9: "37a82de0", 14: "1a0dfc2b", 18: "3dcad1ab",
+	19: "988f1a30", 20: "f7e66514", 21: "c7815dd6",
 }
+
+func fixtureVersions() []int { return slices.Sorted(maps.Keys(storeCommits)) }
 
 const (
 	// fixtureNode is the stack id of the node whose data directory a fixture holds.
@@ -88,9 +92,10 @@ func TestStores(t *testing.T) {
 		return
 	}
 	server := startFixtureServer(t)
-	for i := range storeCommits {
-		t.Run(fmt.Sprintf("v%d", i+1), func(t *testing.T) { openFixture(t, i+1, server) })
+	for _, version := range fixtureVersions() {
+		t.Run(fmt.Sprint("v", version), func(t *testing.T) { openFixture(t, version, server) })
 	}
+	t.Run("v20 without its seal key", openWithoutSealKey)
 }
 
 func openFixture(t *testing.T, version int, server *receiver) {
@@ -103,8 +108,8 @@ func openFixture(t *testing.T, version int, server *receiver) {
 	n.Launch(t)
 	n.AwaitReady(t)
 	admin, tenant := c.Admin(t, 0), n.Client(m.TenantKey)
-	if got := c.Describe(t, 0).Int("cluster.store_version"); got != int64(version) {
-		t.Fatalf("the store has version %d", got)
+	if got := c.Describe(t, 0).Int("cluster.store_version"); got != int64(max(version, floor)) {
+		t.Fatalf("the store has version %d at the first request, want %d", got, max(version, floor))
 	}
 
 	m.compare(t, admin, tenant)
@@ -121,8 +126,9 @@ func openFixture(t *testing.T, version int, server *receiver) {
 	}
 
 	admin.Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
-	if got := c.Describe(t, 0).Int("cluster.store_version"); got != int64(len(storeCommits)) {
-		t.Errorf("the final store version is %d, and the last fixture has %d", got, len(storeCommits))
+	newest := int64(slices.Max(fixtureVersions()))
+	if got := c.Describe(t, 0).Int("cluster.store_version"); got != newest {
+		t.Errorf("the final store version is %d, and the last fixture has %d", got, newest)
 	}
 	m.compare(t, admin, tenant)
 	completes(t, tenant, createRun(t, tenant, "hello", nil))
@@ -188,14 +194,19 @@ func (m manifest) compare(t *testing.T, admin, tenant *harness.Client) {
 		}
 	}
 	for id, before := range m.Journals {
-		after := journal(t, tenant, id)
-		if len(after) != len(before) {
-			t.Fatalf("%s has %d events, and had %d", id, len(after), len(before))
-		}
-		for i := range before {
-			for _, difference := range lost(harness.Decode([]byte(before[i])), harness.Decode([]byte(after[i])), id, true) {
-				t.Errorf("changed or gone in event %d: %s", i+1, difference)
-			}
+		compareJournals(t, id, before, journal(t, tenant, id))
+	}
+}
+
+// compareJournals checks that a run has the same events as before. Each may have gained fields.
+func compareJournals(t *testing.T, runID string, before, after []string) {
+	t.Helper()
+	if len(after) != len(before) {
+		t.Fatalf("%s has %d events, and had %d", runID, len(after), len(before))
+	}
+	for i := range before {
+		for _, difference := range lost(harness.Decode([]byte(before[i])), harness.Decode([]byte(after[i])), runID, true) {
+			t.Errorf("changed or gone in event %d: %s", i+1, difference)
 		}
 	}
 }

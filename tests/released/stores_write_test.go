@@ -27,12 +27,12 @@ var inConversation = map[string]any{"conversation": map[string]any{"id": "cnv_fi
 // records, and archives the node's data directory.
 func writeFixture(t *testing.T, versionText string) {
 	version, err := strconv.Atoi(versionText)
-	if err != nil || version < 1 || version > len(storeCommits) {
+	if err != nil || storeCommits[version] == "" {
 		t.Fatalf("there is no store version %q", versionText)
 	}
 	var binary string
 	if !harness.InsideNamespace() {
-		source := harness.Checkout(t, storeCommits[version-1])
+		source := harness.Checkout(t, storeCommits[version])
 		extendLifetimes(t, source, version)
 		binary = harness.Compile(t, source, "./cmd/agentos", "agentos", "")
 	}
