@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/placement"

@@ -34,7 +34,7 @@ import (
 	"github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/api/responses"
 	"github.com/nexixai/agentos/backup"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/meter"

@@ -22,7 +22,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/local"

@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/api/mcp"
 	openaiwire "github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/api/responses"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/peer/forward"

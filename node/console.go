@@ -10,8 +10,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/api"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"

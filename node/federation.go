@@ -12,9 +12,9 @@ import (
 
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/api"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/check"

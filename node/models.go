@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/known"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/postgres"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/internal/safehttp"

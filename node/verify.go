@@ -13,8 +13,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/backup"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/backup"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/storage"

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/agent/feed"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 )

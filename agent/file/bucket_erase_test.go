@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/bucket"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 

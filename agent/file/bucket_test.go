@@ -15,8 +15,8 @@ import (
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/backup"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 )
 
 var threePieces = bytes.Repeat([]byte("confidential. "), 40_000)

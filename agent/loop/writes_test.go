@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/mcp/oauth"
 	"github.com/nexixai/agentos/internal/signin"
 	"github.com/nexixai/agentos/internal/strictjson"

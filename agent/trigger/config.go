@@ -14,8 +14,8 @@ import (
 	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 )
 
 // The values of Config.Verify.

@@ -13,7 +13,7 @@ var layers = []struct{ name, why string }{
 	{"internal", "several layers share it"},
 	{"fault", "it only makes the error type public"},
 	{"storage", "it stores bytes and must not know what they mean"},
-	{"feature", "every package that writes to the store asks it what the cluster's members can read"},
+	{"internal/feature", "every package that writes to the store asks it what the cluster's members can read"},
 	{"negotiation", "it compares two descriptions by pure functions, which are tested without a node"},
 	{"tenancy", "who may do what is decided below everything that acts, so that nothing can act around it"},
 	{"backup", "a copy of the store holds everything, whatever the rest of the system makes of it"},

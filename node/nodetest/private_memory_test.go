@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/node"
 )
 

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run/inbound"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 

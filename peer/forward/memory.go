@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run/inbound"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"

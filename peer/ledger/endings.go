@@ -7,7 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/run/facts"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"

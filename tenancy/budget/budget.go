@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/storage"

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 )

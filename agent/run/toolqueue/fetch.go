@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 )

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent/queue"
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"

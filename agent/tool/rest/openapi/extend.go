@@ -8,8 +8,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/rest"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 )
 
 const extendHint = "; to add it to the existing tool, repeat the command with --extend"

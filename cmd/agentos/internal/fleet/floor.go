@@ -3,7 +3,7 @@ package fleet
 import (
 	"context"
 
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/feature"
 )
 
 // stopIfBelowFloor stops all nodes of an organisation whose store can't be upgraded node by node, and
