@@ -161,7 +161,7 @@ func (r *resource[T, V]) accept(c *call, name string, v *T) error {
 		}
 	}
 	if r.plan != nil {
-		if err := tenancy.CheckManagedBy(c.ctx(), c.s.o.Store, r.noun+".managed_by", r.plan.set(v)); err != nil {
+		if err := tenancy.CheckManagedBy(r.noun+".managed_by", r.plan.set(v)); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -102,7 +101,7 @@ func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
 	}
 
 	own := claim{Place: a.Place, Epoch: a.Epoch, Adopted: a.Next.Name, Backups: a.Found}
-	if a.Next.ID == "" { // a backup from before the upgrade was final may have begun in this second
+	if a.Next.ID == "" { // a backup whose name wasn't recorded may have begun in this second
 		own.Backups = append(slices.Clip(own.Backups), a.Next)
 	}
 	if old != nil && old.Place == a.Place && old.Epoch == a.Epoch {
@@ -124,11 +123,10 @@ func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
 // errNotClaimed means that the target is paused or has changed. Its record says why.
 var errNotClaimed = errors.New("backup skipped: the backup target has been paused or reconfigured")
 
-// readClaim returns the store's epoch, and whether a target has a claim for it. enabled is false until
-// the upgrade is final, because leaders of earlier releases record no names.
-func (t *Targets) readClaim(ctx context.Context, v *Target) (epoch string, enabled, current bool, err error) {
+// readClaim returns the store's epoch, and whether a target has a claim for it.
+func (t *Targets) readClaim(ctx context.Context, v *Target) (epoch string, current bool, err error) {
 	err = t.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		if enabled = feature.RecordedBackups.Enabled(r); t.o.Epoch != nil {
+		if t.o.Epoch != nil {
 			if epoch, err = t.o.Epoch(r); err != nil {
 				return err
 			}
@@ -137,13 +135,13 @@ func (t *Targets) readClaim(ctx context.Context, v *Target) (epoch string, enabl
 		current = c != nil && c.Place == v.place() && c.Epoch == epoch
 		return err
 	})
-	return epoch, enabled, current, err
+	return epoch, current, err
 }
 
 // claim must succeed before a job writes anything. backupID is "" if it writes no backup.
 func (j *job) claim(ctx context.Context, backupID string) error {
-	epoch, enabled, _, err := j.readClaim(ctx, j.target)
-	if err != nil || !enabled {
+	epoch, _, err := j.readClaim(ctx, j.target)
+	if err != nil {
 		return err
 	}
 	a := claimArgs{

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -57,9 +56,6 @@ type putResult struct {
 }
 
 func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error) {
-	if err := feature.BackupTargets.Require(tx); err != nil {
-		return done, err
-	}
 	t := a.Target
 	old, err := c.table.Get(tx, "", t.Name)
 	switch {

@@ -78,7 +78,7 @@ func (t *Targets) track(ctx context.Context, v *Target) (p *tracker, stop func()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for retry.Wait(ticking, nil, progressInterval) {
-			if now := p.pending.Swap(nil); now != nil { // earlier releases ignore the field, and drop it
+			if now := p.pending.Swap(nil); now != nil {
 				_, _, _ = t.o.Commands.progress.Do(ctx, t.o.Store, "", progressArgs{v.Name, v.place(), *now})
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/safehttp"
@@ -75,7 +74,6 @@ func New(o Options) *Targets {
 	t.records = tenancy.Records[Target]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	t.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "backups", Pass: t.pass, MaxBackoff: time.Minute, Logger: o.Logger,
-		Watch: []string{feature.VersionKey},
 		Begin: func() { t.lists = map[string]writtenList{} },
 	})
 	wake := func(cache.Records) { t.task.Wake() }
@@ -112,15 +110,12 @@ func (t *Targets) List(ctx context.Context, r storage.Read) (all []Target, index
 func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *Target, isNew bool, index uint64, err error) {
 	v.LastBackup, v.LastFailure, v.RequestedAt, v.ClusterID, v.Paused = nil, nil, nil, t.o.ClusterID, false
 	v.Progress, v.ForeignBackup = nil, ""
-	if err = v.complete(); err == nil && v.Incremental {
-		err = feature.IncrementalBackups.Check(ctx, t.o.Store, storage.Read{})
-	}
-	if err != nil {
+	if err := v.complete(); err != nil {
 		return nil, false, 0, err
 	}
 	if v.S3 != nil {
 		v.S3 = new(*v.S3)
-		if err := t.seal(ctx, v.Name, v.S3); err != nil {
+		if err := v.S3.Seal(t.o.Seal, purpose(v.Name)); err != nil {
 			return nil, false, 0, err
 		}
 	}
@@ -129,16 +124,6 @@ func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *
 		return nil, false, index, err
 	}
 	return done.Target.shown(t.o.ClusterID), done.New, index, nil
-}
-
-// seal replaces the secrets of a request by their stored form.
-func (t *Targets) seal(ctx context.Context, name string, s *S3) (err error) {
-	if s.SessionToken != nil || s.Credentials != "" || s.Encryption != "" {
-		if err := feature.S3Options.Check(ctx, t.o.Store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	return s.Seal(t.o.Seal, purpose(name))
 }
 
 // Seal replaces the secrets of s by their stored form.

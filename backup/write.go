@@ -71,15 +71,15 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 }
 
 // maintain keeps a target's list of deleted tenants current. Its claim also notices a copy's backups,
-// and adopts the existing ones once the upgrade is final and after a recovery. For a paused target, it
+// and adopts the existing ones if it has no claim yet, as after a recovery. For a paused target, it
 // renews the conflict marker.
 func (t *Targets) maintain(ctx context.Context, v *Target) error {
 	list, err := t.deleted()
-	_, enabled, current, claimErr := t.readClaim(ctx, v)
+	_, current, claimErr := t.readClaim(ctx, v)
 	known, content := t.lists[v.Name], v.place()+"\n"+string(list)
 	changed := list != nil && known.content != content
 	reachable := v.LastBackup != nil && (v.LastFailure == nil || v.LastFailure.IncompleteBackup != "")
-	due := enabled && reachable && (!current || time.Since(known.at) >= listInterval)
+	due := reachable && (!current || time.Since(known.at) >= listInterval)
 	if v.ForeignBackup != "" {
 		due = time.Since(known.at) >= markInterval
 	}

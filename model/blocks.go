@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
@@ -322,9 +321,6 @@ func (b *blocks) send(args blockArgs) *quota.Block {
 	ctx, cancel := context.WithTimeout(context.Background(), settleGrace/2)
 	defer cancel()
 	store := b.ledger.store
-	if args.Close == nil && feature.BudgetBlocks.Check(ctx, store, storage.Read{Consistency: storage.Stale}) != nil {
-		return nil
-	}
 	for commandID := id.New(id.Command); ; {
 		got, _, err := b.ledger.commands.block.Do(ctx, store, commandID, args)
 		if err == nil {
@@ -359,9 +355,6 @@ type grantedBlock struct {
 }
 
 func renewBlock(tx storage.Tx, a blockArgs) (granted grantedBlock, err error) {
-	if err := feature.BudgetBlocks.Require(tx); err != nil {
-		return granted, err
-	}
 	if a.Close != nil {
 		if err := quota.CloseBlock(tx, a.TenantID, a.Close); err != nil {
 			return granted, err

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/modeltest"
 	"github.com/nexixai/agentos/storage"
@@ -27,7 +26,6 @@ type busyNode struct {
 	registry       *storage.Registry
 	g              *model.Gateway
 	cut            atomic.Bool
-	version        string // of the store, if it is to look older
 	blocks, others atomic.Int64
 	answered       atomic.Int64
 	hold           chan struct{} // ends calls with the text "hold"
@@ -86,22 +84,6 @@ func (n *busyNode) Do(ctx context.Context, cmd storage.Command) (any, uint64, er
 		result, err = n.registry.DecodeResult(cmd.Kind, raw)
 	}
 	return result, index, err
-}
-
-func (n *busyNode) View(ctx context.Context, r storage.Read, read func(storage.Snapshot) error) error {
-	return n.Store.View(ctx, r, func(s storage.Snapshot) error { return read(versioned{s, n.version}) })
-}
-
-type versioned struct {
-	storage.Snapshot
-	version string
-}
-
-func (s versioned) Get(key string) ([]byte, error) {
-	if key == feature.VersionKey && s.version != "" {
-		return []byte(s.version), nil
-	}
-	return s.Snapshot.Get(key)
 }
 
 func (n *busyNode) call(caller model.Caller, text string) error {
@@ -252,12 +234,6 @@ func TestBlocks(t *testing.T) {
 		spent, reserved := h.tokens(t)
 		if want := n.answered.Load() * callTokens; spent+reserved < want || spent+reserved > want+40*callTokens {
 			t.Errorf("%d tokens are spent and %d reserved for answers of %d", spent, reserved, want)
-		}
-	})
-	inBubble(t, "an earlier store version has none", func(t *testing.T, h *world, n *busyNode) {
-		n.version = "7"
-		if err := n.work(h, 130); err != nil || n.blocks.Load() > 0 {
-			t.Errorf("%d commands for blocks, %v", n.blocks.Load(), err)
 		}
 	})
 }

@@ -7,11 +7,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 )
@@ -63,47 +61,19 @@ func (d *Directory) CreateTenant(ctx context.Context, by Actor, c TenantCreate) 
 	if err != nil {
 		return nil, false, 0, err
 	}
-	if t, err = d.newTenant(ctx, c); err != nil {
+	if t, err = newTenant(c); err != nil {
 		return nil, false, 0, err
 	}
 	r, index, err := d.cmds.createTenant.Do(ctx, d.store, id.New(id.Command), createTenant{By: a, Tenant: t})
 	return r.Value, r.Replayed, index, err
 }
 
-func (d *Directory) newTenant(ctx context.Context, c TenantCreate) (*Tenant, error) {
+func newTenant(c TenantCreate) (*Tenant, error) {
 	if c.ID == "" {
 		c.ID = id.New(id.Tenant)
 	}
 	t := c.tenant()
-	if err := d.storable(ctx, t.RunRetentionMS, feature.RunRetention); err != nil {
-		return nil, err
-	}
-	if err := d.storable(ctx, t.Quotas.Runs.MaxWaitingRuns, feature.WaitingRuns); err != nil {
-		if c.Quotas.Runs.MaxWaitingRuns.Set {
-			return nil, err
-		}
-		t.Quotas.Runs.MaxWaitingRuns = nil
-	}
-	if err := d.storable(ctx, c.Quotas.Storage.MaxFileBytes.Value, feature.Files); err != nil { // the plan's default comes back by itself
-		return nil, err
-	}
 	return t, t.validate("tenant_create.")
-}
-
-// storable returns an error if limit is set and the cluster doesn't have its feature yet.
-func (d *Directory) storable(ctx context.Context, limit *int64, f feature.Feature) error {
-	if limit == nil {
-		return nil
-	}
-	return f.Check(ctx, d.store, storage.Read{})
-}
-
-// storableAll is storable for all limits that not every version knows.
-func (d *Directory) storableAll(ctx context.Context, waitingRuns, fileBytes *int64) error {
-	if err := d.storable(ctx, waitingRuns, feature.WaitingRuns); err != nil {
-		return err
-	}
-	return d.storable(ctx, fileBytes, feature.Files)
 }
 
 // UpdateTenant changes the fields of a tenant that are set in u. A tenant admin may change the name, the default policy, the
@@ -121,12 +91,6 @@ func (d *Directory) UpdateTenant(ctx context.Context, by Actor, tenantID string,
 	if err != nil {
 		return nil, 0, err
 	}
-	if err := d.storable(ctx, u.RunRetentionMS.Value, feature.RunRetention); err != nil {
-		return nil, 0, err
-	}
-	if err := d.storableAll(ctx, u.Quotas.Runs.MaxWaitingRuns.Value, u.Quotas.Storage.MaxFileBytes.Value); err != nil {
-		return nil, 0, err
-	}
 	return d.cmds.updateTenant.Do(ctx, d.store, id.New(id.Command), updateTenant{By: a, TenantID: tenantID, Update: u})
 }
 
@@ -140,9 +104,6 @@ func (d *Directory) PutQuotas(ctx context.Context, by Actor, tenantID string, q 
 	}
 	a, err := by.act("tenant.quotas", tenantID, q)
 	if err != nil {
-		return nil, 0, err
-	}
-	if err := d.storableAll(ctx, q.Runs.MaxWaitingRuns, q.Storage.MaxFileBytes); err != nil {
 		return nil, 0, err
 	}
 	return d.cmds.putQuotas.Do(ctx, d.store, id.New(id.Command), putQuotas{By: a, TenantID: tenantID, Quotas: q})
@@ -173,12 +134,6 @@ func (d *Directory) IssueKey(ctx context.Context, by Actor, tenantID string, c K
 	key, err := c.key(tenantID, id.New(id.Key))
 	if err == nil {
 		err = key.withinRightsOf(by.Auth)
-	}
-	if err == nil && slices.Contains(key.Roles, RoleTenantCustomer) {
-		err = feature.Customers.Check(ctx, d.store, storage.Read{})
-	}
-	if err == nil && len(key.AgentIDs) > 0 {
-		err = feature.TenantMembers.Check(ctx, d.store, storage.Read{})
 	}
 	if err != nil {
 		return nil, false, 0, err
@@ -259,7 +214,7 @@ func (d *Directory) ListKeys(ctx context.Context, r storage.Read, tenantID, curs
 // which only the secret's hash is passed. This happens once in the life of a platform; afterwards created is always false.
 func (d *Directory) Bootstrap(ctx context.Context, home TenantCreate, c KeyCreate, hash string) (created bool, index uint64, err error) {
 	c.Roles = []Role{RolePlatformAdmin}
-	t, err := d.newTenant(ctx, home)
+	t, err := newTenant(home)
 	if err != nil {
 		return false, 0, err
 	}
@@ -273,7 +228,7 @@ func (d *Directory) Bootstrap(ctx context.Context, home TenantCreate, c KeyCreat
 // EnsureTenant creates a tenant unless one with its id exists, which is left unchanged. Nodes use it for seeding, so it checks no
 // rights. It writes no audit record if there was nothing to do.
 func (d *Directory) EnsureTenant(ctx context.Context, c TenantCreate) (created bool, index uint64, err error) {
-	t, err := d.newTenant(ctx, c)
+	t, err := newTenant(c)
 	if err != nil {
 		return false, 0, err
 	}

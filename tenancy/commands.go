@@ -214,7 +214,7 @@ func evalIssueKey(tx storage.Tx, c issueKey) (done[Key], error) {
 
 func addKey(tx storage.Tx, by By, key Key, hash string) (Key, error) {
 	key.CreatedAt = tx.Now()
-	key.IssuedBy = recordedIssuer(tx, by)
+	key.IssuedBy = by.Principal
 	if key.ExpiresAt != nil && !key.ExpiresAt.After(key.CreatedAt) {
 		return Key{}, fault.Invalid("expires_at", "expires_at must be in the future.")
 	}

@@ -40,7 +40,7 @@ func evalRotateKey(tx storage.Tx, c rotateKey) (done[Key], error) {
 		for _, s := range k.Secrets {
 			tx.Set(DueKey(dueSecret, *s.Until, k.TenantID, k.ID), nil)
 		}
-		k.Secrets = append(k.Secrets, secretRecord{Hash: c.Hash, RotatedBy: recordedIssuer(tx, c.By.By)})
+		k.Secrets = append(k.Secrets, secretRecord{Hash: c.Hash, RotatedBy: c.By.Principal})
 		if len(k.Secrets) > maxSecrets {
 			return Key{}, fault.New(fault.Conflict,
 				"Cannot rotate the API key: it already has the maximum of %d active secrets. Wait for an old secret to expire, "+

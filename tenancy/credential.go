@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -45,7 +44,7 @@ type Key struct {
 	ExpiresAt     *time.Time    `json:"expires_at"`
 	// AgentIDs are the agents that the role tenant_member may run.
 	AgentIDs []string `json:"agent_ids,omitempty"`
-	// IssuedBy is the principal that issued the key, or "" if that was before feature.KeyIssuers.
+	// IssuedBy is the principal that issued the key, or "" if the record doesn't name one.
 	IssuedBy string `json:"issued_by,omitempty"`
 	// RotatedBy are the principals that got one of the key's current secrets by rotating it.
 	RotatedBy []string `json:"rotated_by,omitempty"`
@@ -96,15 +95,6 @@ type secretRecord struct {
 	Until *time.Time `json:"until,omitempty"`
 	// RotatedBy is the principal that got this secret by rotating the key.
 	RotatedBy string `json:"rotated_by,omitempty"`
-}
-
-// recordedIssuer returns the principal to store with a new secret. It is "" while a member of an
-// earlier release could become the leader, and drop the field when it rewrites the key.
-func recordedIssuer(r storage.Reader, by By) string {
-	if !feature.KeyIssuers.Enabled(r) {
-		return ""
-	}
-	return by.Principal
 }
 
 // keyRecord is a key as stored under its tenant, at tenant/{t}/keys/{key_id}.

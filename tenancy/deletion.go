@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -280,17 +279,17 @@ func evalDeleteAgain(tx storage.Tx, all []Deletion) (int, error) {
 
 // DeleteTenant begins to delete a disabled tenant with everything that it has. Only a platform admin may do so, and not with a key of that tenant.
 func (d *Directory) DeleteTenant(ctx context.Context, by Actor, tenantID string) (*Deletion, uint64, error) {
-	return d.beginDeletion(ctx, by, tenantID, feature.TenantDeletion, d.cmds.deleteTenant)
+	return d.beginDeletion(ctx, by, tenantID, d.cmds.deleteTenant)
 }
 
 // EraseTenant is DeleteTenant, and also erases what the tenant's runs have left at its sellers in this
 // cluster. The tenant may have been deleted before.
 func (d *Directory) EraseTenant(ctx context.Context, by Actor, tenantID string) (*Deletion, uint64, error) {
-	return d.beginDeletion(ctx, by, tenantID, feature.Erasure, d.cmds.eraseTenant)
+	return d.beginDeletion(ctx, by, tenantID, d.cmds.eraseTenant)
 }
 
 func (d *Directory) beginDeletion(
-	ctx context.Context, by Actor, tenantID string, needed feature.Feature, command storage.Call[deleteTenant, *Deletion],
+	ctx context.Context, by Actor, tenantID string, command storage.Call[deleteTenant, *Deletion],
 ) (*Deletion, uint64, error) {
 	if err := by.Auth.platformFor(tenantID); err != nil {
 		return nil, 0, err
@@ -298,9 +297,6 @@ func (d *Directory) beginDeletion(
 	if by.Auth.HomeTenantID == tenantID {
 		return nil, 0, fault.New(fault.Conflict,
 			"You can't delete your own tenant; authenticate as a platform administrator who belongs to another tenant.")
-	}
-	if err := needed.Check(ctx, d.store, storage.Read{}); err != nil {
-		return nil, 0, err
 	}
 	a, err := by.act("tenant.delete", tenantID)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 )
@@ -69,14 +68,11 @@ func (b By) missing(noun string, err error) error {
 
 // CheckManagedBy validates the managed_by of a record that is about to be put. field locates it in
 // the request.
-func CheckManagedBy(ctx context.Context, store storage.Store, field, set string) error {
-	switch {
-	case set == "":
-		return nil
-	case !id.Valid(set):
+func CheckManagedBy(field, set string) error {
+	if set != "" && !id.Valid(set) {
 		return fault.Invalid(field, "managed_by must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
-	return feature.ManagedObjects.Check(ctx, store, storage.Read{})
+	return nil
 }
 
 // Manage moves a record to another set, and changes nothing else. set is neither "" nor invalid.

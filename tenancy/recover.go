@@ -47,7 +47,7 @@ func evalRecoverAdmin(tx storage.Tx, c recoverAdmin) (Key, error) {
 // revoke is set, it then revokes all others. It checks no rights: only the owner of a node's data directory may reach it. The platform's
 // audit chain records it as an emergency.
 func (d *Directory) Recover(ctx context.Context, by By, home TenantCreate, principalID string, revoke bool) (*Recovered, uint64, error) {
-	t, err := d.newTenant(ctx, home)
+	t, err := newTenant(home)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/tests/fake/vendors"
 )
@@ -12,23 +11,18 @@ import (
 // A model's api reaches the adapter, and is refused where it would be ignored.
 func TestConnect_API(t *testing.T) {
 	n, s := newNode(t, nil), vendors.Start(t, "azure")
-	connect := func(version, kind, api string) error {
-		_, _, err := n.version.Do(t.Context(), n.store, id.New(id.Command), version)
-		n.must(err)
-		_, err = n.connect("work", backend.Request{
+	connect := func(kind, api string) error {
+		_, err := n.connect("work", backend.Request{
 			Kind: kind, URL: s.URL, Key: &s.Key, Models: map[string]backend.Settings{s.Model: {API: api}},
 		})
 		return err
 	}
-	if err := connect("6", "azure", "responses"); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("while a member is behind: %v", err)
-	}
 	for kind, api := range map[string]string{"azure": "assistants", "anthropic": "responses"} {
-		if err := connect("7", kind, api); !fault.Is(err, fault.InvalidRequest) {
+		if err := connect(kind, api); !fault.Is(err, fault.InvalidRequest) {
 			t.Errorf("%s at %s: %v", api, kind, err)
 		}
 	}
-	n.must(connect("7", "azure", "responses"))
+	n.must(connect("azure", "responses"))
 	n.must(n.asks("work", s.Model))
 	if calls := s.Calls(); calls[len(calls)-1].Path != "/openai/v1/responses" {
 		t.Errorf("calls %+v", calls)

@@ -16,7 +16,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/modeltest"
@@ -55,7 +54,6 @@ type node struct {
 	tenants *tenancy.Directory
 	by      tenancy.Actor
 	damage  storage.Call[string, struct{}]
-	version storage.Call[string, struct{}]
 }
 
 func newNode(t *testing.T, change func(*backend.Options)) *node {
@@ -63,10 +61,6 @@ func newNode(t *testing.T, change func(*backend.Options)) *node {
 	reg := storage.NewRegistry()
 	n := &node{t: t}
 	commands, tenants := backend.Define(reg), tenancy.Define(reg)
-	n.version = storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(v))
-		return none, nil
-	})
 	n.damage = storage.Define(reg, "test.damage", func(tx storage.Tx, key string) (none struct{}, err error) {
 		tx.Set(key, []byte("{"))
 		return none, nil
@@ -246,20 +240,6 @@ func TestConnect_Refused(t *testing.T) {
 	}
 	if after := n.stored(); after != before {
 		t.Errorf("something was stored:\n%s", after)
-	}
-}
-
-// While a member of the cluster can't read backends, nothing is written.
-func TestConnect_Unusable(t *testing.T) {
-	n := newNode(t, nil)
-	_, _, err := n.version.Do(t.Context(), n.store, "", "1")
-	n.must(err)
-	server := vendors.Start(t, "llamacpp")
-	if _, err := n.connect("local", backend.Request{URL: server.URL}); !fault.Is(err, fault.UnsupportedCapability) || len(server.Calls()) > 0 {
-		t.Errorf("%v after %d calls", err, len(server.Calls()))
-	}
-	if _, err := n.SetTier(t.Context(), n.by, "fast", []string{"builtin/echo-1"}, nil); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Error(err)
 	}
 }
 

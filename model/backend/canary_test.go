@@ -4,12 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
 
-// TestSetTier_Canary checks what is refused, and that no canary is stored while a member would
-// ignore it.
+// TestSetTier_Canary checks what is refused, and that a tier can lose its canary.
 func TestSetTier_Canary(t *testing.T) {
 	n := newNode(t, nil)
 	set := func(c *model.Canary, models ...string) error {
@@ -26,11 +24,6 @@ func TestSetTier_Canary(t *testing.T) {
 	n.must(set(&model.Canary{Model: echo, Percent: 5}, echo))
 	if got := n.Connected().Canaries["fast"]; got == nil || *got != (model.Canary{Model: echo, Percent: 5, By: "tenant"}) {
 		t.Errorf("in force: %+v", got)
-	}
-	_, _, err := n.version.Do(t.Context(), n.store, "", "8")
-	n.must(err)
-	if err := set(&model.Canary{Model: echo, Percent: 5}, echo); err == nil || fault.Is(err, fault.InvalidRequest) {
-		t.Errorf("at store version 8: %v", err)
 	}
 	n.must(set(nil, echo))
 	if strings.Contains(n.stored(), "/canaries/") || len(n.Connected().Canaries) != 0 {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -66,28 +65,19 @@ type putResult struct {
 }
 
 func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error) {
-	if err := feature.ConnectedBackends.Require(tx); err != nil {
-		return done, err
-	}
 	r := a.Record
-	if err := r.requireSettings(tx); err != nil {
-		return done, err
-	}
 	details := map[string]any{"kind": r.Kind, "url": r.URL}
 	if len(r.extraBodies()) > 0 {
 		details["extra_body"] = true // without the values, which only platform administrators may read
 	}
 	if r.hasOptions() {
-		if err := feature.BackendOptions.Require(tx); err != nil {
-			return done, err
-		}
 		details["key_command"], details["header_names"], details["private_ca"] = r.KeyCommand, r.HeaderNames, r.CAPEM != ""
 	}
 	old, err := c.get(tx, r.Name)
 	if err != nil {
 		return done, err
 	}
-	if _, err := a.Owners.apply(tx, &r, old); err != nil {
+	if _, err := a.Owners.apply(&r, old); err != nil {
 		return done, err
 	}
 	if len(r.Tenants) > 0 {
@@ -157,9 +147,6 @@ type tierArgs struct {
 }
 
 func (a tierArgs) run(tx storage.Tx) error {
-	if err := feature.ConnectedBackends.Require(tx); err != nil {
-		return err
-	}
 	if a.Models == nil {
 		tx.Delete(tierKeys + a.Tier)
 	} else if err := jsonkv.Set(tx, tierKeys+a.Tier, a.Models); err != nil {
@@ -169,9 +156,6 @@ func (a tierArgs) run(tx storage.Tx) error {
 	if c := a.Canary; c == nil {
 		tx.Delete(canaryKeys + a.Tier)
 	} else {
-		if err := feature.ModelCanaries.Require(tx); err != nil {
-			return err
-		}
 		if err := jsonkv.Set(tx, canaryKeys+a.Tier, c); err != nil {
 			return err
 		}

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/model"
@@ -54,12 +53,6 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 			return err
 		}
 
-		if err := feature.ConnectedBackends.Require(s); err != nil {
-			return err
-		}
-		if err := rec.requireSettings(s); err != nil {
-			return err
-		}
 		if r.Owners == nil && old != nil && len(old.Tenants) > 0 { // the caller's tenant must not gain another's account
 			tenants = []string{}
 		}
@@ -67,7 +60,7 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 			return err
 		}
 		planned := *rec
-		more, err := owners.apply(s, &planned, old)
+		more, err := owners.apply(&planned, old)
 		if warnings = append(warnings, more...); err == nil {
 			others, err = otherTenants(s, &planned, tenants)
 		}
@@ -125,11 +118,6 @@ func (b *Backends) giveCredentials(ctx context.Context, rec *Record, r *Request,
 	}
 	if err := rec.checkKeyHeader(); err != nil {
 		return err
-	}
-	if rec.hasOptions() {
-		if err := feature.BackendOptions.Check(ctx, b.o.Store, storage.Read{}); err != nil {
-			return err
-		}
 	}
 	return b.tryKeyCommand(ctx, rec)
 }

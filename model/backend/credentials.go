@@ -175,5 +175,5 @@ func (b *Backends) roots(r *Record) *x509.CertPool {
 	return pool
 }
 
-// hasOptions reports whether the record has fields that need feature.BackendOptions.
+// hasOptions reports whether the record has a key command, extra headers or a private CA.
 func (r *Record) hasOptions() bool { return r.KeyCommand != "" || r.Headers != nil || r.CAPEM != "" }

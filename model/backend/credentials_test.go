@@ -128,19 +128,6 @@ func TestConnect_InvalidCredentials(t *testing.T) {
 	refused("backend.key_command", backend.Request{KeyCommand: "beside-a-key"})
 }
 
-// An earlier release would ignore the new fields, so they are refused until the upgrade is final.
-func TestConnect_OptionsNeedStoreVersion(t *testing.T) {
-	server := vendors.Start(t, "llamacpp")
-	n := newNode(t, nil)
-	_, _, err := n.version.Do(t.Context(), n.store, "cmd_version", "6")
-	n.must(err)
-	if _, err := n.connect("b", backend.Request{URL: server.URL, Headers: map[string]string{"X-A": "1"}}); err == nil {
-		t.Error("headers were stored")
-	}
-	_, err = n.connect("b", backend.Request{URL: server.URL})
-	n.must(err)
-}
-
 // A command's key is cached, renewed once when the server refuses it, and sent only where the node allows.
 func TestConnect_KeyCommand(t *testing.T) {
 	runsFile := filepath.Join(t.TempDir(), "runs")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
@@ -155,15 +154,10 @@ func (b *Backends) SetTier(ctx context.Context, actor tenancy.Actor, tier string
 				"Cannot add the model %.128q to the tier: its backend was not found; see 'agentos models backends'.", m)
 		}
 	}
-	needs := feature.ConnectedBackends
 	if canary != nil {
 		if err := b.checkCanary(canary, models); err != nil {
 			return 0, err
 		}
-		needs = feature.ModelCanaries
-	}
-	if err := needs.Check(ctx, b.o.Store, storage.Read{}); err != nil {
-		return 0, err
 	}
 	args := tierArgs{By: actor.ForTenant(), Tier: tier, Models: slices.Clone(models), Canary: canary}
 	_, index, err := b.o.Commands.setTier.Do(ctx, b.o.Store, id.New(id.Command), args)

@@ -6,32 +6,27 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
-// An extra body waits for the upgrade, is bounded, and isn't removed unnoticed.
+// An extra body is bounded, and isn't removed unnoticed.
 func TestConnect_ExtraBody(t *testing.T) {
 	n := newNode(t, nil)
 	s := vendors.Start(t, "vllm")
 
 	for _, step := range []struct {
-		version, extra string
-		models         int
-		want           string // in the error or the warnings
+		extra  string
+		models int
+		want   string // in the error or the warnings
 	}{
-		{"18", `{"a":1}`, 1, "requires store version 19"},
-		{"18", `{ }`, 1, ""},
-		{"19", `{"n":2}`, 1, "must not set the number of answers"},
-		{"19", `{"a":"` + strings.Repeat("x", 16_000) + `"}`, 9, "must total at most"},
-		{"19", `{"service_tier":"flex"}`, 2, "can change the provider's price"},
-		{"19", `{"a":1}`, 1, "extra_body of m1 was removed"},
-		{"19", `{"a":2}`, 1, ""},
+		{`{ }`, 1, ""},
+		{`{"n":2}`, 1, "must not set the number of answers"},
+		{`{"a":"` + strings.Repeat("x", 16_000) + `"}`, 9, "must total at most"},
+		{`{"service_tier":"flex"}`, 2, "can change the provider's price"},
+		{`{"a":1}`, 1, "extra_body of m1 was removed"},
+		{`{"a":2}`, 1, ""},
 	} {
-		_, _, err := n.version.Do(t.Context(), n.store, id.New(id.Command), step.version)
-		n.must(err)
-
 		settings := make(map[string]backend.Settings)
 		for i := range step.models {
 			name := s.Model
@@ -49,7 +44,7 @@ func TestConnect_ExtraBody(t *testing.T) {
 		}
 
 		if !strings.Contains(got, step.want) || (got == "") != (step.want == "") {
-			t.Errorf("%.40s at version %s: got %q, want %q", step.extra, step.version, got, step.want)
+			t.Errorf("%.40s: got %q, want %q", step.extra, got, step.want)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -19,18 +18,8 @@ type ownership struct {
 
 // apply sets the owners of rec, which replaces old; that may be nil. Only a put that says whether the
 // backend is exclusive takes anything away, so a client that knows nothing of owners can't.
-func (o ownership) apply(r storage.Reader, rec, old *Record) (warnings []string, err error) {
+func (o ownership) apply(rec, old *Record) (warnings []string, err error) {
 	rec.Tenants, rec.Exclusive = nil, false
-	if err := feature.OwnBackends.Require(r); err != nil {
-		if !fault.Is(err, fault.UnsupportedCapability) || o.Exclusive != nil && *o.Exclusive {
-			return nil, err
-		}
-		if len(o.Tenants) > 0 {
-			warnings = []string{"The backend is not yet exclusive to its tenants; repeat 'agentos models put' after the " +
-				"cluster upgrade is finalised."}
-		}
-		return warnings, nil
-	}
 	if old != nil {
 		rec.Tenants, rec.Exclusive = old.Tenants, old.Exclusive
 	}

@@ -10,12 +10,10 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/openai"
-	"github.com/nexixai/agentos/storage"
 )
 
 // Record is a connected backend as it is stored.
@@ -234,17 +232,6 @@ func (r *Record) validAPIs() error {
 		case api != openai.ChatAPI && api != openai.ResponsesAPI:
 			return fault.Invalid(field, "The field \"api\" must be \"chat\" or \"responses\"; omit it to choose automatically.")
 		}
-	}
-	return nil
-}
-
-// requireSettings refuses model settings while members that would ignore them may be running.
-func (r *Record) requireSettings(store storage.Reader) error {
-	switch {
-	case len(r.extraBodies()) > 0:
-		return feature.ExtraBodies.Require(store)
-	case len(r.apis()) > 0:
-		return feature.ResponsesBackends.Require(store)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -38,11 +37,6 @@ func Define(reg *storage.Registry) *Commands {
 		Dates: func(s *Stored) (created, updated *time.Time) { return &s.CreatedAt, &s.UpdatedAt },
 	}}
 	c.put = storage.Define(reg, "policy.put", func(tx storage.Tx, a putArgs) (putDone, error) {
-		if a.Ruleset.Reversible {
-			if err := feature.ReversibleRedaction.Require(tx); err != nil {
-				return putDone{}, err
-			}
-		}
 		s := Stored{TenantID: a.TenantID, Ruleset: a.Ruleset}
 		created, err := c.table.Put(tx, a.By, &s, nil)
 		return putDone{Stored: s, Created: created}, err

@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
@@ -45,7 +44,7 @@ func (r *Rulesets) Lookup(ctx context.Context, tenantID, policyID string) (rules
 		if err != nil {
 			return err
 		}
-		if raw == nil && policyID == ReversibleID && feature.ReversibleRedaction.Require(s) == nil {
+		if raw == nil && policyID == ReversibleID {
 			rules = r.reversible
 			return nil
 		}
@@ -79,13 +78,12 @@ func (r *Rulesets) IDs(ctx context.Context, tenantID string) (ids []string, err 
 	return ids, err
 }
 
-// builtIn returns the built-in rulesets as a tenant sees them. Members of earlier releases don't know
-// ReversibleID, so it exists only once the upgrade is final.
+// builtIn returns the built-in rulesets as a tenant sees them.
 func (r *Rulesets) builtIn(ctx context.Context, read storage.Read, tenantID string) (list []Stored, err error) {
 	err = r.records.Store.View(ctx, read, func(s storage.Snapshot) error {
 		list = []Stored{{TenantID: tenantID, Ruleset: Default()}}
 		own, err := s.Get(r.records.Table.Key(tenantID, ReversibleID))
-		if own == nil && feature.ReversibleRedaction.Require(s) == nil {
+		if own == nil {
 			list = append(list, Stored{TenantID: tenantID, Ruleset: Reversible()})
 		}
 		return err
@@ -114,7 +112,7 @@ func (r *Rulesets) List(ctx context.Context, read storage.Read, tenantID, cursor
 // Put creates a ruleset or replaces the one with its id; created reports which. If the ruleset can't be compiled, it returns
 // fault.InvalidRequest with the field, and for DefaultID fault.Conflict.
 func (r *Rulesets) Put(ctx context.Context, by tenancy.Actor, set Ruleset) (stored *Stored, created bool, index uint64, err error) {
-	if err := r.Check(ctx, &set); err != nil {
+	if err := r.Check(&set); err != nil {
 		return nil, false, 0, err
 	}
 	done, index, err := r.commands.put.Do(ctx, r.records.Store, id.New(id.Command), putArgs{By: by.ForTenant(), Ruleset: set})
@@ -125,7 +123,7 @@ func (r *Rulesets) Put(ctx context.Context, by tenancy.Actor, set Ruleset) (stor
 }
 
 // Check validates set as Put does, and changes it to the form in which it would be stored.
-func (r *Rulesets) Check(ctx context.Context, set *Ruleset) error {
+func (r *Rulesets) Check(set *Ruleset) error {
 	if _, err := Compile(*set); err != nil {
 		return strictjson.Within("ruleset", err)
 	}
@@ -134,9 +132,6 @@ func (r *Rulesets) Check(ctx context.Context, set *Ruleset) error {
 	}
 	if set.Redact == nil {
 		set.Redact = []string{}
-	}
-	if set.Reversible {
-		return feature.ReversibleRedaction.Check(ctx, r.records.Store, storage.Read{})
 	}
 	return nil
 }
@@ -176,9 +171,6 @@ type createKeyArgs struct {
 
 // evalCreateKey stores the key unless the tenant has one, and returns the one that counts.
 func evalCreateKey(tx storage.Tx, a createKeyArgs) ([]byte, error) {
-	if err := feature.ReversibleRedaction.Require(tx); err != nil {
-		return nil, err
-	}
 	if _, err := tenancy.GetTenant(tx, a.TenantID); err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -174,10 +173,7 @@ func extend(tx storage.Tx, tenantID string, s suffix) (head string, added int64,
 		if err := updateLink(tx, tenantID, head, func(l *link) { l.References, l.Continued = l.References+1, true }); err != nil {
 			return "", 0, err
 		}
-		l := link{Parent: head, Bytes: int64(len(c.Text))}
-		if feature.MergedResponses.Enabled(tx) {
-			l.WrittenMS = tx.Now().UnixMilli()
-		}
+		l := link{Parent: head, Bytes: int64(len(c.Text)), WrittenMS: tx.Now().UnixMilli()}
 		if err := jsonkv.Set(tx, linkKey(tenantID, c.ID), l); err != nil {
 			return "", 0, err
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -139,9 +138,6 @@ type writeArgs struct {
 
 // evalWrite stores a batch. It returns fault.Conflict if a shared chunk has been deleted meanwhile.
 func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err error) {
-	if err := feature.StoredResponses.Require(tx); err != nil {
-		return none, err
-	}
 	t, err := tenancy.GetTenant(tx, a.Record.TenantID)
 	if err != nil {
 		return none, err

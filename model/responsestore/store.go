@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -39,7 +38,7 @@ type Response struct {
 }
 
 // Put stores a response under the data class and the region of auth. It returns fault.QuotaExceeded
-// if the tenant has no room, and fault.UnsupportedCapability until the store's upgrade is final.
+// if the tenant has no room.
 func (s *Store) Put(ctx context.Context, auth *tenancy.Auth, r *Response) error {
 	args := writeArgs{Keep: Kept, Record: record{
 		ID: r.ID, TenantID: auth.TenantID, PrincipalID: auth.Principal.ID,
@@ -58,11 +57,8 @@ func (s *Store) Put(ctx context.Context, auth *tenancy.Auth, r *Response) error 
 				return err
 			}
 		}
-		if feature.MergedResponses.Enabled(snapshot) {
-			missing[inputText], err = missing[inputText].merged(snapshot, auth.TenantID)
-			return err
-		}
-		return feature.StoredResponses.Require(snapshot)
+		missing[inputText], err = missing[inputText].merged(snapshot, auth.TenantID)
+		return err
 	})
 	if err != nil {
 		return err
@@ -155,7 +151,7 @@ func (s *Store) Owner(ctx context.Context, read storage.Read, tenantID, response
 
 // Delete deletes a response, or returns fault.NotFound. Responses that continue it keep its content.
 func (s *Store) Delete(ctx context.Context, by tenancy.Actor, responseID string) (index uint64, err error) {
-	// An earlier release doesn't know the command, and may lead while there can't be any responses.
+	// The view checks the id, and says why a response may be missing.
 	exists := func(storage.Snapshot, *record) error { return nil }
 	if err := s.view(ctx, storage.Read{}, by.Auth.TenantID, responseID, exists); err != nil {
 		return 0, err
@@ -185,9 +181,6 @@ func (s *Store) view(
 // notFound says why a response may be missing. Most clients show their users nothing but this message.
 func notFound(from storage.Reader, tenantID string) error {
 	const remedy = "To continue, send the whole conversation in each request, with store: false."
-	if err := feature.StoredResponses.Require(from); fault.Is(err, fault.UnsupportedCapability) {
-		return fault.New(fault.NotFound, "This cluster does not store model responses yet. %s %s", remedy, fault.Of(err).Message)
-	}
 	t, err := tenancy.GetTenant(from, tenantID)
 	if err != nil {
 		return err

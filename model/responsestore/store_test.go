@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
@@ -23,9 +21,9 @@ import (
 type world struct {
 	*testing.T
 	*responsestore.Store
-	store *mem.Store
-	set   storage.Call[[2]string, struct{}]
-	auth  *tenancy.Auth
+	store  *mem.Store
+	untime storage.Call[string, struct{}]
+	auth   *tenancy.Auth
 }
 
 // inWorld runs a test on a fake clock, with a store that has one tenant.
@@ -34,10 +32,7 @@ func inWorld(t *testing.T, tenant tenancy.TenantCreate, test func(*world)) {
 		reg := storage.NewRegistry()
 		w, commands := &world{T: t, auth: &tenancy.Auth{TenantID: "tnt_a"}}, responsestore.Define(reg)
 		tenants, sweeps := tenancy.Define(reg), sweep.Define(reg, commands.Expire)
-		w.set = storage.Define(reg, "test.set", func(tx storage.Tx, pair [2]string) (none struct{}, err error) {
-			tx.Set(pair[0], []byte(pair[1]))
-			return none, nil
-		})
+		w.untime = storage.Define(reg, "test.untime", responsestore.UntimeChunks)
 		w.store = mem.New(mem.Options{Registry: reg})
 		defer w.store.Close()
 		directory := tenancy.New(tenancy.Options{Store: w.store, Commands: tenants})
@@ -133,21 +128,6 @@ func TestQuota(t *testing.T) {
 	})
 }
 
-// Earlier releases would neither expire nor export responses, so none are stored while one may lead.
-func TestBeforeUpgrade(t *testing.T) {
-	inWorld(t, tenancy.TenantCreate{}, func(w *world) {
-		_, _, err := w.set.Do(w.Context(), w.store, "", [2]string{feature.VersionKey, "7"})
-		w.must(err)
-		if err := w.put("a", []byte("x")); !fault.Is(err, fault.UnsupportedCapability) {
-			w.Errorf("storing: %v", err)
-		}
-		if _, err := w.input("a"); !fault.Is(err, fault.NotFound) || !strings.Contains(err.Error(), "cluster finalize") {
-			w.Errorf("continuing: %v", err)
-		}
-		w.wantEmpty()
-	})
-}
-
 // chunks returns the number of stored chunks, and the size of their texts.
 func (w *world) chunks() (n, size int) {
 	w.must(w.store.View(w.Context(), storage.Read{}, func(s storage.Snapshot) error {
@@ -166,26 +146,36 @@ func messages(n, size int) (list [][]byte) {
 	return list
 }
 
-// A response's new messages are one chunk, and histories are shared, also with those of earlier releases.
+// putUnmerged stores a response with a chunk for each message, and no time in the keys of the texts.
+func (w *world) putUnmerged(id string, input [][]byte) {
+	w.Helper()
+	w.must(w.PutUnmerged(w.Context(), w.auth.TenantID, id, input))
+	_, _, err := w.untime.Do(w.Context(), w.store, "", w.auth.TenantID)
+	w.must(err)
+
+	if got, err := w.input(id); err != nil || !bytes.Equal(got, bytes.Join(input, nil)) {
+		w.Errorf("%s has %d bytes: %v", id, len(got), err)
+	}
+}
+
+// A response's new messages are one chunk, and histories are shared, also with unmerged ones.
 func TestChunks(t *testing.T) {
 	inWorld(t, tenancy.TenantCreate{}, func(w *world) {
 		talk, other := messages(60, 1000), [][]byte{[]byte("other\n")}
+		w.putUnmerged("unmerged", talk[:10])
 		for _, step := range []struct {
-			name, version    string
+			name             string
 			input            [][]byte
 			chunks, kilobyte int // that it adds, without its output
 		}{
-			{"unmerged", "12", talk[:10], 10 + 1, 10}, // with the settings
-			{"continued", "14", talk[:20], 1, 10},
-			{"long", "14", talk, 1, 40},
-			{"repeated", "14", talk, 0, 0},
-			{"diverged", "14", slices.Concat(talk[:59], other), 40, 39},
-			{"diverged-again", "14", slices.Concat(talk[:58], other), 1, 0},
-			{"new", "14", talk[50:], 2, 10},
-			{"same-first-message", "14", slices.Concat(talk[50:51], other), 1, 0},
+			{"continued", talk[:20], 1, 10},
+			{"long", talk, 1, 40},
+			{"repeated", talk, 0, 0},
+			{"diverged", slices.Concat(talk[:59], other), 40, 39},
+			{"diverged-again", slices.Concat(talk[:58], other), 1, 0},
+			{"new", talk[50:], 2, 10},
+			{"same-first-message", slices.Concat(talk[50:51], other), 1, 0},
 		} {
-			_, _, err := w.set.Do(w.Context(), w.store, "", [2]string{feature.VersionKey, step.version})
-			w.must(err)
 			before, had := w.chunks()
 			w.must(w.put(step.name, step.input...))
 			if n, size := w.chunks(); n-before-1 != step.chunks || (size-had)/1000 != step.kilobyte {

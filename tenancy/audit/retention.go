@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -133,9 +132,6 @@ func (r *Retention) Put(ctx context.Context, by tenancy.Actor, tenantID string, 
 			if err := r.unambiguous(ctx); err != nil {
 				return p, 0, err
 			}
-		}
-		if err := feature.AuditRetention.Check(ctx, r.o.Store, storage.Read{}); err != nil {
-			return p, 0, err
 		}
 	}
 	_, index, err = r.o.Commands.period.Do(ctx, r.o.Store, id.New(id.Command), periodArgs{By: by.ForPlatform(), TenantID: tenantID, RetentionMS: ms})

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
@@ -37,7 +36,6 @@ type archive struct {
 	retention *audit.Retention
 	write     storage.Call[string, struct{}]
 	damage    storage.Call[string, struct{}]
-	version   storage.Call[string, struct{}]
 }
 
 var operator = tenancy.Actor{Auth: &tenancy.Auth{TenantID: "tnt_ops", Principal: tenancy.Principal{ID: "usr_ann"}}}
@@ -61,10 +59,6 @@ func newCopied(t *testing.T, copied func(string) uint64) *archive {
 		raw, err := tx.Get(key)
 		tx.Set(key, bytes.Replace(raw, []byte("usr_a"), []byte("usr_b"), 1))
 		return none, err
-	})
-	a.version = storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(v))
-		return none, nil
 	})
 	a.store = mem.New(mem.Options{Registry: reg})
 	a.retention = audit.NewRetention(audit.RetentionOptions{Store: a.store, Commands: cmds, Signer: pen{}, Copied: copied})
@@ -215,12 +209,6 @@ func TestRetention_Put(t *testing.T) {
 		}
 		if err := put("tnt_none", 5000); !fault.Is(err, fault.NotFound) {
 			t.Errorf("a tenant that doesn't exist: %v", err)
-		}
-		if _, _, err := a.version.Do(t.Context(), a.store, "", "4"); err != nil {
-			t.Fatal(err)
-		}
-		if err := put("tnt_a", 5000); !fault.Is(err, fault.UnsupportedCapability) {
-			t.Errorf("beside an old node: %v", err)
 		}
 		if p, _, err := a.retention.Get(t.Context(), storage.Read{}, "tnt_a"); err != nil || p.RetentionMS != nil {
 			t.Errorf("got %+v, %v", p, err)

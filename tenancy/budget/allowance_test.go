@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -17,17 +16,14 @@ import (
 // granted is charged.
 func TestAllowances_Granted(t *testing.T) {
 	for name, c := range map[string]struct {
-		version string
 		at      time.Time
 		wantUSD float64
 	}{
-		"together they get at most 1/64": {"19", noon, 2},
-		"the window is about to end":     {"19", noon.Add(time.Minute - quota.BlockLife), 0},
-		"an earlier release may lead":    {"18", noon, 0},
+		"together they get at most 1/64": {noon, 2},
+		"the window is about to end":     {noon.Add(time.Minute - quota.BlockLife), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tx := storage.NewGroup(empty{}, c.at)
-			tx.Set(feature.VersionKey, []byte(c.version))
 
 			err := jsonkv.Set(tx, "tenants/"+tenantID, &tenancy.Tenant{ID: tenantID})
 			for _, window := range []string{"minute", "day"} {

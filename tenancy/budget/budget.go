@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/storage"
@@ -75,17 +74,6 @@ func (b *Budget) validate() error {
 	return nil
 }
 
-// require refuses b while a member of the cluster can't enforce it.
-func (b *Budget) require(r storage.Reader) error {
-	if b.Per == Buyer || b.MaxConcurrentRuns != nil {
-		return feature.Parties.Require(r)
-	}
-	if b.LowerCap {
-		return RequireLowerCap(r)
-	}
-	return feature.Budgets.Require(r)
-}
-
 // Commands are the commands with which budgets change the store.
 type Commands struct {
 	table  *tenancy.Table[Budget]
@@ -122,7 +110,7 @@ type putResult struct {
 func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putResult, error) {
 	b := &a.Budget
 	b.normalize()
-	if err := cmp.Or(b.validate(), b.require(tx)); err != nil {
+	if err := b.validate(); err != nil {
 		return putResult{}, err
 	}
 	details := map[string]any{"per": b.Per, "id": b.ID, "max_cost_usd": *b.MaxCostUSD, "window": b.Window}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -183,14 +182,4 @@ func TestCountersAreBoundedAndExpire(t *testing.T) {
 	countsAs("bob", "bob")
 	countsAs("\xff", "sha256:")
 	countsAs(strings.Repeat("x", 257), "sha256:")
-}
-
-// An older node would ignore a budget.
-func TestGate(t *testing.T) {
-	w := newWorld(t)
-	w.tx.Set(feature.VersionKey, []byte("16"))
-	err := w.commands.Put(w.tx, budget.Budget{BudgetID: "b", TenantID: tenantID, Per: "user", MaxCostUSD: new(1.0), Window: "hour"})
-	if !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("got %v, want %s", err, fault.UnsupportedCapability)
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
@@ -48,7 +47,6 @@ func TestThreeResults(t *testing.T) {
 		nusd     int64
 		flexible bool
 		tenant   *tenancy.TokenBudget
-		version  string
 		want     fault.Code
 	}{
 		"all that is free":           {nusd: 2e9},
@@ -60,15 +58,11 @@ func TestThreeResults(t *testing.T) {
 		"the tenant's is reserved":   {nusd: 1, tenant: tenants(8), want: fault.RateLimited},
 		"only the tenant's is spent": {nusd: 6e9, tenant: tenants(8), want: fault.QuotaExceeded},
 		"only the user's is spent":   {nusd: 8e9, tenant: tenants(12), want: fault.QuotaExceeded},
-		"during an upgrade":          {nusd: 3e9, version: "18", want: fault.QuotaExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.settle(w.reserve(3), usage(3))
 			w.reserve(5)
-			if c.version != "" {
-				w.tx.Set(feature.VersionKey, []byte(c.version))
-			}
 
 			wantCode(t, w.try(ann, c.tenant, quota.Reservation{CostNUSD: c.nusd, Flexible: c.flexible}), c.want)
 			if c.want != "" {
@@ -76,13 +70,4 @@ func TestThreeResults(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A member of an earlier release would drop the option.
-func TestGate_LowerCap(t *testing.T) {
-	w := newWorld(t)
-	w.tx.Set(feature.VersionKey, []byte("18"))
-
-	b := budget.Budget{BudgetID: "b", TenantID: tenantID, Per: budget.User, MaxCostUSD: new(1.0), Window: "hour", LowerCap: true}
-	wantCode(t, w.commands.Put(w.tx, b), fault.UnsupportedCapability)
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -71,9 +70,4 @@ func TestParties_RefusedBudgets(t *testing.T) {
 			wantCode(t, w.putAs("bad", b), fault.InvalidRequest)
 		})
 	}
-
-	w := newWorld(t)
-	w.tx.Set(feature.VersionKey, []byte("18"))
-	wantCode(t, w.putAs("b", budget.Budget{Per: budget.Principal, MaxConcurrentRuns: one}), fault.UnsupportedCapability)
-	wantCode(t, w.putAs("b", budget.Budget{Per: budget.Buyer, MaxCostUSD: new(1.0), Window: "day"}), fault.UnsupportedCapability)
 }

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -37,19 +36,12 @@ func New(o Options) *Service {
 
 // Put creates or replaces a budget, and reports whether it is new.
 func (s *Service) Put(ctx context.Context, by tenancy.Actor, b Budget) (*Budget, bool, uint64, error) {
-	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return b.require(r) })
-	if err != nil { // an older leader can't check it
-		return nil, false, 0, err
-	}
 	got, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{by.ForTenant(), b})
 	return got.Budget, got.Created, index, err
 }
 
 // Delete deletes a budget. Calls in progress still settle in their counters.
 func (s *Service) Delete(ctx context.Context, by tenancy.Actor, budgetID string) (uint64, error) {
-	if err := feature.Budgets.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return 0, err
-	}
 	_, index, err := s.o.Commands.delete.Do(ctx, s.o.Store, id.New(id.Command), deleteArgs{by.ForTenant(), budgetID})
 	return index, err
 }

@@ -42,7 +42,7 @@ func TestProvider(t *testing.T) {
 	}
 }
 
-// The admin listener has its own return address, which an earlier release's leader would drop.
+// The admin listener has its own return address.
 func TestAdminConsoles(t *testing.T) {
 	const public, admin = "https://agents.example", "https://127.0.0.1:8424"
 	w := newWorld(t)
@@ -74,12 +74,5 @@ func TestAdminConsoles(t *testing.T) {
 		if err == nil || fault.Of(err).Details["field"] != "issuer.login.admin_console_url" {
 			t.Errorf("%s: got %v, want an error that names the field", address, err)
 		}
-	}
-
-	_, _, err := w.setVersion.Do(t.Context(), w.store, "cmd_version", "20")
-	w.ok(err)
-	w.ok(put(public, ""))
-	if err := put(public, admin); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("at store version 20: got %v, want unsupported_capability", err)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/signin"
@@ -173,29 +172,6 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 	if err := i.validate(by.Auth); err != nil {
 		return nil, false, 0, err
 	}
-	if err := feature.Issuers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return nil, false, 0, err
-	}
-	if slices.ContainsFunc(i.Rules, func(r Rule) bool { return slices.Contains(r.Roles, tenancy.RoleTenantCustomer) }) {
-		if err := feature.Customers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-			return nil, false, 0, err
-		}
-	}
-	if slices.ContainsFunc(i.Rules, func(r Rule) bool { return len(r.AgentIDs) > 0 }) {
-		if err := feature.TenantMembers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-			return nil, false, 0, err
-		}
-	}
-	if i.MCP != nil || i.Login != nil && i.Login.Prompt != "" {
-		if err := feature.IssuerOptions.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-			return nil, false, 0, err
-		}
-	}
-	if i.Login != nil && i.Login.AdminConsoleURL != "" {
-		if err := feature.AdminConsoleLogin.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-			return nil, false, 0, err
-		}
-	}
 	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForPlatform(), Issuer: i})
 	if err != nil {
 		return nil, false, index, err
@@ -206,9 +182,6 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 
 // Delete ends the trust in an issuer, and with it all its tokens, or returns fault.NotFound.
 func (s *Issuers) Delete(ctx context.Context, by tenancy.Actor, issuerID string) (index uint64, err error) {
-	if err := feature.Issuers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return 0, err
-	}
 	_, index, err = s.o.Commands.remove.Do(ctx, s.o.Store, id.New(id.Command), removeArgs{By: by.ForPlatform(), ID: issuerID})
 	if err == nil {
 		s.reach(ctx, index)

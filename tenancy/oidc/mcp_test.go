@@ -47,20 +47,6 @@ func TestPut_InvalidOptions(t *testing.T) {
 	w.ok(w.put("work", withPrompt("login consent")))
 }
 
-// An older member would drop the options, and accept a token for /mcp everywhere if audiences lists it.
-func TestPut_OptionsAreGated(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	_, _, err := w.setVersion.Do(t.Context(), w.store, "cmd_version", "16")
-	w.ok(err)
-	w.ok(w.put("work", withPrompt("")))
-	for _, change := range []func(*oidc.Issuer){withMCP(mcpURL), withPrompt("consent")} {
-		if err := w.put("work", change); !fault.Is(err, fault.UnsupportedCapability) {
-			t.Errorf("got %v, want unsupported_capability", err)
-		}
-	}
-}
-
 // Only another accepted audience makes a token for mcp.url valid elsewhere.
 func TestMCP_Audiences(t *testing.T) {
 	t.Parallel()

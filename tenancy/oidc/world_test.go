@@ -7,7 +7,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
@@ -20,13 +19,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // world is a cluster with two tenants, and an issuer that it doesn't know yet.
 type world struct {
 	*testing.T
-	store      *mem.Store
-	issuers    *oidc.Issuers
-	dir        *tenancy.Directory
-	admin      tenancy.Actor
-	issuer     *issuer.Issuer
-	damage     storage.Call[string, struct{}]
-	setVersion storage.Call[string, struct{}]
+	store   *mem.Store
+	issuers *oidc.Issuers
+	dir     *tenancy.Directory
+	admin   tenancy.Actor
+	issuer  *issuer.Issuer
+	damage  storage.Call[string, struct{}]
 }
 
 func newWorld(t *testing.T, changes ...func(*oidc.Options)) *world {
@@ -36,10 +34,6 @@ func newWorld(t *testing.T, changes ...func(*oidc.Options)) *world {
 	w := &world{T: t, store: mem.New(mem.Options{Registry: reg}), issuer: issuer.Start(t)}
 	w.damage = storage.Define(reg, "test.damage", func(tx storage.Tx, key string) (none struct{}, err error) {
 		tx.Set(key, []byte("{"))
-		return none, nil
-	})
-	w.setVersion = storage.Define(reg, "test.version", func(tx storage.Tx, version string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(version))
 		return none, nil
 	})
 	o := oidc.Options{Store: w.store, Commands: commands}

@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/budget"
 )
@@ -19,10 +18,6 @@ type Allowance struct {
 
 // grantAllowances reserves the wanted allowances that their budgets can spare, and adds them to b.
 func (b *Block) grantAllowances(tx storage.Tx, tenantID string, wanted []Allowance) error {
-	if !feature.Parties.Enabled(tx) { // an earlier leader couldn't close the block
-		return nil
-	}
-
 	for _, a := range wanted {
 		budgets, err := budget.Read(tx, tenantID, a.Spender, tx.Now())
 		if err != nil { // the spender's calls report it, and the previous block must still be closed

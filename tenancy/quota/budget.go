@@ -74,7 +74,7 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) (err error) {
 	if all.own, err = budget.Read(tx, t.ID, r.Spender(), now); err != nil {
 		return err
 	}
-	if err := all.admit(tx, &r); err != nil {
+	if err := all.admit(&r); err != nil {
 		return err
 	}
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -33,16 +32,13 @@ type applicable struct {
 }
 
 // admit returns the refusal of r, or nil if it fits.
-func (a *applicable) admit(store storage.Reader, r *Reservation) error {
+func (a *applicable) admit(r *Reservation) error {
 	patience := spending.ForReservations
 	if r.Flexible {
 		patience = spending.UntilSpent
 	}
 
-	verdict, refusal := a.check(r, patience)
-	if verdict == spending.Wait && !feature.BudgetWaits.Enabled(store) { // the answer must not depend on who leads
-		_, refusal = a.check(r, spending.Never)
-	}
+	_, refusal := a.check(r, patience)
 	return refusal
 }
 
@@ -118,12 +114,6 @@ func ReadLeft(r storage.Reader, t *tenancy.Tenant, by budget.Spender, now time.T
 		tokens := spending.Balance{Limit: wholeTokens(b.Limit), Spent: wholeTokens(b.Spent), Reserved: wholeTokens(b.Reserved)}
 		left.UnspentTokens = tokens.Unspent()
 		left.FreeTokens = tokens.Free()
-	}
-
-	reserved := left.Cost.Free < left.Cost.Unspent || left.FreeTokens < left.UnspentTokens
-	if reserved && !feature.BudgetWaits.Enabled(r) { // nobody can wait for it
-		left.Cost.Unspent = left.Cost.Free
-		left.UnspentTokens = left.FreeTokens
 	}
 	return left, nil
 }

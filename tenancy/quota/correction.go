@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
@@ -36,9 +35,6 @@ func SettleRun(tx storage.Tx, tenantID string, r Reservation, u *Usage, ended ti
 	}
 	if ended.Before(h.made.Add(-maxSkew)) || ended.After(tx.Now().Add(maxSkew)) {
 		ended = tx.Now()
-	}
-	if reserved && !feature.Settlement.Enabled(tx) { // an earlier leader corrects the day of the reservation
-		ended = h.made
 	}
 	count := func(s *spend) { s.add(u) }
 	if reserved {

@@ -6,13 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 // The cluster's purchases are summed by day and seller, so that a report needn't read every tenant's
-// usage records. Stores of earlier versions have no sums, so SumPurchases adds the tenants in the order
+// usage records. Older usage records are in no sum, so SumPurchases adds the tenants in the order
 // of their ids. A booking changes the sums only if its tenant has been added.
 const (
 	purchaseKeys = "usage-bought/"
@@ -105,10 +104,6 @@ func unsummedTenants(r storage.Reader) ([]string, error) {
 
 // SumPurchases adds the next tenants' purchases since the day of from to the cluster's sums.
 func SumPurchases(tx storage.Tx, from time.Time) error {
-	if err := feature.PurchaseTotals.Require(tx); err != nil {
-		return err
-	}
-
 	tenantIDs, err := unsummedTenants(tx)
 	if err != nil {
 		return err

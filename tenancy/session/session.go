@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -132,12 +131,8 @@ type Sessions struct {
 	Commands *Commands
 }
 
-// Create stores a session until ends, and returns its id. The error is
-// fault.UnsupportedCapability while the cluster has an earlier store version.
+// Create stores a session until ends, and returns its id.
 func (s Sessions) Create(ctx context.Context, tenantID, principalID string, value []byte, ends time.Time) (string, error) {
-	if err := feature.ConsoleSessions.Check(ctx, s.Store, storage.Read{}); err != nil {
-		return "", err
-	}
 	owner := sha256.Sum256([]byte(principalID))
 	c := change{TenantID: tenantID, ID: hex.EncodeToString(owner[:16]) + "." + rand.Text(), record: record{value, ends}}
 	_, _, err := s.Commands.create.Do(ctx, s.Store, "", c)

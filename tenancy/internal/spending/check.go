@@ -35,8 +35,6 @@ const (
 	ForReservations Patience = iota
 	// UntilSpent waits as long as anything is unspent, because the next attempt asks for less.
 	UntilSpent
-	// Never counts reservations as spent, as releases before store version 19 do.
-	Never
 )
 
 // Check decides whether an amount can be reserved. It is the only check of all kinds of budgets.
