@@ -18,7 +18,7 @@ type unfinishedRuns map[string][]string
 func (u unfinishedRuns) record(ctx context.Context, p *phase) error {
 	p.Total = len(p.f.plan.Organizations)
 	for _, org := range p.f.plan.Organizations {
-		n, alive, err := p.f.runningNode(org)
+		n, alive, err := p.f.servingNode(ctx, org)
 		if err != nil {
 			return err
 		}
@@ -78,6 +78,17 @@ func (f *Fleet) runningNode(org planOrg) (n planNode, alive bool, err error) {
 		}
 	}
 	return org.Nodes[0], false, nil
+}
+
+// servingNode is like runningNode, but prefers a node that is ready. One that waits for the upgrade of
+// its store refuses all requests.
+func (f *Fleet) servingNode(ctx context.Context, org planOrg) (n planNode, alive bool, err error) {
+	for _, n := range org.Nodes {
+		if s, err := f.nodeStatus(ctx, org, n); err == nil && s.State == "ready" {
+			return n, true, nil
+		}
+	}
+	return f.runningNode(org)
 }
 
 // unfinished returns the ids of the default tenant's runs that have not ended.
