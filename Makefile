@@ -50,7 +50,7 @@ TEST_BINARY = AGENTOS_TEST_BINARY="$$PWD"/$(BIN)
 # Flags of every test run: no test may hang, and none may depend on another's order. Go doesn't cache the results of
 # shuffled tests, so they are shuffled only in CI and with SEED=N.
 TESTFLAGS ?= -timeout 20m $(if $(CI)$(SEED),-count=1 -shuffle=$(or $(SEED),1))
-# The timeout of one package's long form. It allows for tests/federation with all releases on a slow machine.
+# The timeout of one package's long form. It allows for the largest suite on a slow machine.
 LONG_MINUTES = 90
 
 # The `test` targets have a fixed seed, so that their result depends on the code alone. `faults` and `soak` draw fresh ones, and print them.
@@ -154,7 +154,7 @@ test-race: build
 	$(call race-tests,$(or $(PACKAGES),$(CONCURRENT)))
 	$(if $(PACKAGES),,$(call race-tests,$(WHOLE_NODES)))
 
-# Builds the releases ahead of the suites, so that no cluster competes with the compiler.
+# Builds the previous release, or in the long form all, ahead of the suites, so that no cluster competes with the compiler.
 released-binaries: build
 	$(call run-tests,$(GOTEST) -count=1 -timeout 20m -run '^TestReleased_Binaries$$' ./tests/released)
 

@@ -4,14 +4,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// The workloads must keep working with the baseline's binary, which lacks all later features.
+// The workloads must keep working with the baseline's binary, which lacks all later features. The
+// short form compares with the latest release, the only one that CI builds.
 func TestBench_Baseline(t *testing.T) {
 	stage := &harness.Stage{}
 	defer stage.Close()
-	b := &bench{rounds: 1, operations: 1, base: commitOf(baselineName), stage: stage}
+	base := form.Pick(harness.LatestRelease, commitOf(baselineName))
+	b := &bench{rounds: 1, operations: 1, base: base, stage: stage}
 	defer b.build.Close()
 
 	done := make(chan struct{})

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"regexp"
 	"strconv"
 	"time"
@@ -9,42 +8,28 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// receiptsVersion is the first store version with receipts.
-const receiptsVersion = 9
-
-// receipts measures forwarded runs per second with 64 callers, alternating between two organisations
-// with receipts and two that run the same code at the store version before them. The first round of
-// each opens the connections, and is discarded.
+// receipts measures forwarded runs per second with 64 callers, and the size of their receipts. The
+// first round opens the connections, and is discarded.
 func (b *bench) receipts() {
-	root, err := harness.Root()
-	b.check(err)
-	var pairs [2]*two
-	for i, version := range []int{receiptsVersion - 1, receiptsVersion} {
-		binary := harness.Compile(b.stage, root, "./cmd/agentos", "agentos", fmt.Sprint("-X main.storeVersion=", version))
-		pairs[i] = b.startTwoOf(binary, nil, nil)
-		pairs[i].pair(b, "")
-	}
-	var rates, costs [2][]float64
+	pair := b.startTwo(nil, nil)
+	pair.pair(b, "")
+
+	var rates, costs []float64
 	for round := range b.rounds + 1 {
-		for turn := range pairs {
-			i := (turn + round) % 2 // neither always follows the other
-			if perSecond, cost := pairs[i].withLines(b, pairs[i].routed(b)); round > 0 {
-				rates[i], costs[i] = append(rates[i], perSecond), append(costs[i], cost)
-			}
+		if perSecond, cost := pair.withLines(b, pair.routed(b)); round > 0 {
+			rates, costs = append(rates, perSecond), append(costs, cost)
 		}
 	}
-	b.table.add("without receipts: routed three-step runs, c=64", "1/s", rates[0], nil, "")
-	b.table.add("with receipts", "1/s", rates[1], rates[0], "without")
-	b.table.add("without receipts: processor time per run, both nodes", "ms", costs[0], nil, "")
-	b.table.add("with receipts, until the last countersignature", "ms", costs[1], costs[0], "without")
-	with := pairs[1]
+	b.table.add("with receipts: routed three-step runs, c=64", "1/s", rates, nil, "")
+	b.table.add("processor time per run until the last countersignature, both nodes", "ms", costs, nil, "")
+
 	if b.profile != "" {
-		for _, c := range []*harness.Cluster{with.acme, with.globex} {
-			b.writeProfile("."+c.Organization, c.Nodes[0].AdminURL(), with.routed(b))
+		for _, c := range []*harness.Cluster{pair.acme, pair.globex} {
+			b.writeProfile("."+c.Organization, c.Nodes[0].AdminURL(), pair.routed(b))
 		}
 		time.Sleep(receiptsSettle)
 	}
-	with.measureLedgers(b)
+	pair.measureLedgers(b)
 }
 
 func (t *two) routed(b *bench) order {
@@ -54,7 +39,7 @@ func (t *two) routed(b *bench) order {
 }
 
 // withLines returns the rate of forwarded runs, and their CPU time in ms. That includes the work on
-// their receipts after the load has ended, which must not fall into the other pair's round.
+// their receipts after the load has ended, which must not fall into the next round.
 func (t *two) withLines(b *bench, o order) (perSecond, cost float64) {
 	used := func() (sum time.Duration) {
 		for _, c := range []*harness.Cluster{t.acme, t.globex} {

@@ -95,26 +95,6 @@ func TestExpiry_Members(t *testing.T) {
 	awaitRenewed(t, tn, survivor)
 }
 
-// TestExpiry_AmongEarlierRelease returns an upgraded member with an expired certificate to members of
-// a release that refuses such certificates on every protocol.
-//
-// Requirements: N4, N5.
-func TestExpiry_AmongEarlierRelease(t *testing.T) {
-	t.Parallel()
-	ca, flags := datedCA(t, -1000*day)
-	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.ThirdRelease), &starter, 3, flags...)
-	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
-	c.Equal(t)
-	n.Stop(t)
-	ca.Redate(t, n, -100*day)
-	n.Binary = suite.Binary(t)
-	n.Launch(t)
-	n.AwaitReady(t)
-	c.AwaitVoters(t, 3)
-	tn.Client = n.Client(tn.Key)
-	tn.Journal(t, tn.Create(t, "/say again", nil))
-}
-
 // TestExpiry_CA creates clusters under a clock that is far ahead or behind, so that their CA is not
 // valid. They serve, warn, and get a valid CA by the command that the warning names.
 //

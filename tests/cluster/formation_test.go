@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -192,53 +191,4 @@ func waitsFor(t *testing.T, n *harness.Node, reason string) {
 	}) {
 		t.Fatalf("%s does not wait because %q: %s\n%s", n.Name, reason, last.Body, n.Output())
 	}
-}
-
-// TestFormation_EarlierRelease checks a cluster whose leader runs the first release: a new node joins it with a token; a join secret is
-// refused, naming the node to upgrade; and a node that waits with a secret is let in once the cluster has been upgraded and the
-// secret replaced, without being restarted.
-//
-// Requirements: N3, N5.
-func TestFormation_EarlierRelease(t *testing.T) {
-	harness.NeedsRelease(t, harness.FirstRelease)
-	t.Parallel()
-	current := suite.Binary(t)
-	c := harness.NewCluster(t, clustertest.Compile(t, harness.Checkout(t, harness.FirstRelease), "1.01.9", 1), &starter, 1)
-	other := harness.NewSecretCluster(t, current, &starter, "stk_late")
-	late := other.Nodes[0]
-	late.Join = c.Addresses()
-	late.Launch(t)
-	waitsFor(t, late, "Node stk_n1 at "+c.Nodes[0].ClusterAddr()+" runs a release that does not support join secrets")
-
-	young := c.Restored(t, "stk_n2")
-	young.Binary = current
-	young.Launch(t)
-	young.AwaitReady(t)
-	c.AwaitVoters(t, 2)
-	old := c.Nodes[0]
-	c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:transfer-leader", map[string]any{"stack_id": old.Name})
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return c.Leader(t) == old }) {
-		t.Fatal("the node of the first release doesn't lead")
-	}
-	asked := map[string]any{"nodes": []string{"stk_late"}}
-	a := c.Admin(t, 1).Do(t, "POST", "/v1/admin/cluster/join-secrets", asked)
-	if err := a.CheckError(503, "dependency_unavailable"); err != nil || !strings.Contains(a.Str("error.message"), "The leader stk_n1 runs 1.01.9") {
-		t.Errorf("a join secret with an old leader: %v %s", err, a.Body)
-	}
-	a = c.Admin(t, 1).Do(t, "POST", "/v1/admin/cluster:finalize", nil)
-	if err := a.CheckError(409, "unsupported_capability"); err != nil || !strings.Contains(a.Str("error.message"), "stk_n1") {
-		t.Errorf("an upgrade is made final with an old leader: %v %s", err, a.Body)
-	}
-
-	old.Stop(t)
-	old.Binary = current
-	old.Launch(t)
-	old.AwaitReady(t)
-	c.AwaitVoters(t, 2)
-	waitsFor(t, late, "Unknown join secret")
-	secret := c.Admin(t, 1).Want(t, 201, "POST", "/v1/admin/cluster/join-secrets", asked).Str("join_secret.secret")
-	if err := os.WriteFile(other.SecretFile(), []byte(secret), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	late.AwaitReady(t)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -25,13 +26,14 @@ func lose(t *testing.T, n harness.AccessNode) {
 	}
 }
 
-// TestUp_EarlierRelease lets up repair a deployment of the first release whose first node has lost its data. The two others still run
-// that release, and nobody has made a join secret.
+// TestUp_LatestRelease lets up repair a deployment of the latest release whose first node has lost its
+// data. The two others still run that release.
 //
 // Requirements: N5, O3.
-func TestUp_EarlierRelease(t *testing.T) {
+func TestUp_LatestRelease(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
-	d := harness.NewDeployment(t, harness.ReleasedBinary(t, harness.FirstRelease))
+	d := harness.NewDeployment(t, harness.ReleasedBinary(t, harness.LatestRelease))
 	d.Shape = []string{"--orgs", "1", "--nodes", "3"}
 	d.Up(t)
 	nodes := d.Org(t, "acme").Nodes

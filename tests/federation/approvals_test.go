@@ -159,27 +159,6 @@ func editNotSentToReleased(t *testing.T, c *chain) {
 	if a.Code() != "unsupported_capability" {
 		t.Errorf("an edit: %d %s", a.Status, a.Body)
 	}
-	// The command line asks first, since the released node itself would ignore the edit.
-	callID := awaitListed(t, c.middle, runID, "approval").Str("calls.0.tool_call_id")
-	if text := runCLI(t, c.middle, "calls", "approve", runID, callID, "--input", `{"amount":50}`); !strings.Contains(text, "needs a newer AgentOS version") {
-		t.Errorf("an edit at a released node: %s", text)
-	}
 	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":500}}}`))
 	completes(t, c.first, runID, "500")
-}
-
-// separateApproverAtReleased checks that the executor refuses a requester whom a released origin lets
-// approve, and that such an origin follows a journal with an edit.
-func separateApproverAtReleased(t *testing.T, c *chain) {
-	addRefund(t, c.middle, true)
-	runID := c.first.Ask(t, c.middle.Agent, refund500)
-	path := approvalPath(t, c.first, runID)
-	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve"}}`))
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
-		return c.first.Do(t, "GET", "/v1/calls?needs=approval", nil).At("calls.0") != nil
-	}) {
-		t.Fatal("the call doesn't wait again")
-	}
-	c.middle.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":73}}}`))
-	completes(t, c.first, runID, ":73}")
 }

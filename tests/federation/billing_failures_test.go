@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
-	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -31,63 +29,44 @@ func (m *market) sellTool(t *testing.T, agentID, kind, config string) {
 	m.offers(t, true, "use", "globex/"+agentID)
 }
 
-// failureFees are the amounts that a release's rules give to the failures of billsFailures.
-type failureFees struct{ unauthorized, timedOut, canceled int64 }
-
 // TestBilling_BuyerFaults checks that a seller's failure is free between today's nodes.
 //
 // Requirements: P8, P11.
 func TestBilling_BuyerFaults(t *testing.T) {
 	t.Parallel()
-	billsFailures(t, pairUp(t, 1), failureFees{})
+	billsFailures(t, pairUp(t, 1), 0)
 }
 
-// TestBilling_FailuresWithReleases checks that today's nodes buy from and sell to every release. A
-// seller's failure is free only if both sides have the feature, and no release's rules cause a dispute.
-// The long form also checks that two nodes of a release charge the amounts that are expected here.
+// TestBilling_FailuresWithRelease checks that today's nodes buy from and sell to the latest release, and
+// a peer without buyer_faults. Only such a seller bills its own failures, and both sides agree on each line.
 //
 // Requirements: P8, P11.
-func TestBilling_FailuresWithReleases(t *testing.T) {
+func TestBilling_FailuresWithRelease(t *testing.T) {
 	t.Parallel()
-	feesOf := map[string]failureFees{ // later releases charge none
-		harness.ThirdRelease:  {canceled: quarter},
-		harness.FourthRelease: {unauthorized: quarter, timedOut: quarter, canceled: quarter},
-	}
-	for _, commit := range harness.Releases() {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			tradesFailures(t, commit, feesOf[commit])
-		})
-	}
-}
+	today := suite.Binary(t)
+	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	withoutFeature := harness.StampedRelease(t, 14)
 
-// tradesFailures lets a release buy from today's node and sell to it.
-func tradesFailures(t *testing.T, commit string, releaseFees failureFees) {
-	today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
-	hasPrices := slices.Contains(harness.ReleasesSince(harness.ThirdRelease), commit)
-	pairs := map[string][2]string{"sells": {today, released}, "buys": {released, today}}
-	if form.Long() {
-		pairs["alone"] = [2]string{released, released}
-	}
-
-	for name, binaries := range pairs {
+	for name, c := range map[string]struct {
+		buyer, seller string
+		fee           int64
+	}{
+		"the release buys":             {released, today, 0},
+		"the release sells":            {today, released, 0},
+		"the buyer lacks the feature":  {withoutFeature, today, 0},
+		"the seller lacks the feature": {today, withoutFeature, quarter},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := pairOf(t, binaries[0], binaries[1], 1)
-			completes(t, c.here, c.create(t, 0, "/say hello"), "hello")
-
-			fees := releaseFees
-			if binaries[1] == today { // it reports dependency_unavailable, which no release bills
-				fees.unauthorized = 0
-			}
-			if hasPrices {
-				billsFailures(t, c, fees)
-			}
+			pair := pairOf(t, c.buyer, c.seller, 1)
+			completes(t, pair.here, pair.create(t, 0, "/say hello"), "hello")
+			billsFailures(t, pair, c.fee)
 		})
 	}
 }
 
-func billsFailures(t *testing.T, c *couple, fees failureFees) {
+// billsFailures buys runs that the seller fails to serve. fee is the amount of one that is canceled or times out.
+func billsFailures(t *testing.T, c *couple, fee int64) {
 	expired := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
 	}))
@@ -117,10 +96,10 @@ func billsFailures(t *testing.T, c *couple, fees failureFees) {
 		amount              int64
 	}{
 		{"success", completed, "completed", quarter},
-		{"cancel", canceled, "canceled", fees.canceled},
-		{"401", m.buyer.Ask(t, "agt_expired", "{}"), "failed", fees.unauthorized},
-		{"no worker", m.buyer.Ask(t, "agt_unserved", "{}", timeout), "failed", fees.timedOut},
-		{"dead agent", m.buyer.Ask(t, "agt_dying", "work", timeout), "failed", fees.timedOut},
+		{"cancel", canceled, "canceled", fee},
+		{"401", m.buyer.Ask(t, "agt_expired", "{}"), "failed", 0},
+		{"no worker", m.buyer.Ask(t, "agt_unserved", "{}", timeout), "failed", fee},
+		{"dead agent", m.buyer.Ask(t, "agt_dying", "work", timeout), "failed", fee},
 	} {
 		t.Run(want.name, func(t *testing.T) {
 			if a := await(t, m.buyer.Client, want.runID, final); a.Str("run.status") != want.status {
@@ -139,19 +118,15 @@ func billsFailures(t *testing.T, c *couple, fees failureFees) {
 	}
 }
 
-// TestBilling_UnreportedTokensAtReleases checks that the buyers of the releases with prices agree with a line
+// TestBilling_UnreportedTokensAtRelease checks that a buyer of the latest release agrees with a line
 // that leaves out the tokens of a call that was stopped before any usage was reported.
-func TestBilling_UnreportedTokensAtReleases(t *testing.T) {
+func TestBilling_UnreportedTokensAtRelease(t *testing.T) {
 	t.Parallel()
-	for _, commit := range harness.ReleasesSince(harness.ThirdRelease) {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			m := pairOf(t, harness.ReleasedBinary(t, commit), suite.Binary(t), 1).market(t)
-			m.offerPriced(t, "--per-run", "0.25", "--per-million-in", "3")
-			runID := m.buyer.Ask(t, pricedAgent, "/wait 200s\n/say late")
-			await(t, m.seller.Client, runID, modelAsked)
-			m.seller.Do(t, "POST", "/v1/runs/"+runID+":cancel", harness.JSON("{}"))
-			signedLine(t, m.buyer, runID, "agreed", 0)
-		})
-	}
+	m := pairOf(t, harness.ReleasedBinary(t, harness.LatestRelease), suite.Binary(t), 1).market(t)
+	m.offerPriced(t, "--per-run", "0.25", "--per-million-in", "3")
+
+	runID := m.buyer.Ask(t, pricedAgent, "/wait 200s\n/say late")
+	await(t, m.seller.Client, runID, modelAsked)
+	m.seller.Do(t, "POST", "/v1/runs/"+runID+":cancel", harness.JSON("{}"))
+	signedLine(t, m.buyer, runID, "agreed", 0)
 }

@@ -11,25 +11,27 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestBilling_RefinedFeesWithRelease checks that the rules of refined_fees apply only if both sides have
-// the feature, and that both sides sign each line either way.
+// TestBilling_RefinedFeesWithRelease checks that the rules of refined_fees apply if the seller has the
+// feature, and that both sides sign each line either way.
 //
 // Requirements: P8, P11.
 func TestBilling_RefinedFeesWithRelease(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
 
-	const preview5 = harness.FifthRelease // the only release that streams offers and lacks the feature
 	today := suite.Binary(t)
-	released := harness.ReleasedBinary(t, preview5)
+	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	withoutFeature := harness.StampedRelease(t, 18)
 
 	for name, c := range map[string]struct {
 		buyer, seller string
 		fee           int64
 	}{
-		"the release buys":      {released, today, quarter},
-		"the release sells":     {today, released, quarter},
-		"both have the feature": {today, today, 0},
+		"the release buys":             {released, today, 0},
+		"the release sells":            {today, released, 0},
+		"the buyer lacks the feature":  {withoutFeature, today, 0},
+		"the seller lacks the feature": {today, withoutFeature, quarter},
+		"both are today's":             {today, today, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -247,12 +248,13 @@ func TestBilling_Chain(t *testing.T) {
 	})
 }
 
-// TestBilling_Released checks that the rules of the third release hold with its nodes, without
-// disputes, and that the work which they leave unpaid counts against the grant's budget.
-func TestBilling_Released(t *testing.T) {
+// TestBilling_WithoutSettlement checks that the rules for a peer without settlement cause no disputes,
+// and that the work which they leave unpaid counts against the grant's budget.
+func TestBilling_WithoutSettlement(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
-	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.ThirdRelease)
-	for name, binaries := range map[string][2]string{"it sells": {today, released}, "it buys": {released, today}} {
+	today, peer := suite.Binary(t), harness.StampedRelease(t, 9)
+	for name, binaries := range map[string][2]string{"it sells": {today, peer}, "it buys": {peer, today}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := pairOf(t, binaries[0], binaries[1], 1).market(t)
@@ -261,8 +263,12 @@ func TestBilling_Released(t *testing.T) {
 			signedLine(t, m.buyer, m.order(t, "completed", "hi"), "agreed", quarter)
 			signedLine(t, m.buyer, m.order(t, "failed", "hi", `"run_options":{"max_tokens":1}`), "agreed", quarter)
 			m.balanced(t)
-			if refused := m.ask(t, pricedAgent, "hi").Str("run.status") == "failed"; refused != (binaries[1] == today) {
-				t.Errorf("the fourth run is refused: %v", refused)
+			if binaries[1] != today {
+				return
+			}
+
+			if a := m.ask(t, pricedAgent, "hi"); a.Str("run.status") != "failed" {
+				t.Errorf("got %s, want that the budget refuses the fourth run", a.Body)
 			}
 		})
 	}

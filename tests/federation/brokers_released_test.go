@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -13,15 +14,16 @@ const (
 	keeperAgent = `{"agent":{"tool_ids":["tool.kv.get","tool.kv.put"],"memory_owner":"partner"}}`
 )
 
-// A broker of the fourth release names no first origin, and its supplier still keeps companies apart.
-// A supplier of that release can't, so a broker gives it no memory scopes that the run lacks.
+// A supplier keeps the customers of a broker apart. A broker puts no memory scopes that the run lacks
+// into its token, because a supplier may ignore the request for separate memory, as globex does.
 //
 // Requirements: N5, P5.
 func TestBrokers_Released(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	today := suite.Binary(t)
 	acme, hooli, initech := newCompany(t, today, "acme"), newCompany(t, today, "hooli"), newCompany(t, today, "initech")
-	globex := newCompany(t, harness.ReleasedBinary(t, harness.FourthRelease), "globex")
+	globex := newCompany(t, harness.StampedRelease(t, 14), "globex")
 	fromAcme, fromHooli, out := newBorder(t, acme, globex), newBorder(t, hooli, globex), newBorder(t, globex, initech)
 
 	c := newChain(t, fromAcme, out, nil, nil)

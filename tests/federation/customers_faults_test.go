@@ -124,39 +124,3 @@ func TestCustomers_Many(t *testing.T) {
 		s.sell(t, 0, "--to-customer", last.ID, "--per-run", "0.2")
 	}
 }
-
-// Without it, a member of an earlier release would mix up the two sides of a local ledger.
-func TestCustomers_UpgradeFromRelease(t *testing.T) {
-	t.Parallel()
-	s := openStorefront(t, harness.NewCluster(t, harness.ReleasedBinary(t, harness.FourthRelease), &starter, form.Pick(1, 3)))
-	for _, n := range s.Nodes {
-		n.Stop(t)
-		n.Binary = suite.Binary(t)
-		n.Launch(t)
-		n.AwaitReady(t)
-		const offer = `{"offer":{"agent_id":"agt_legal","tenant_id":%q,%s}}`
-		for _, a := range []harness.Answer{
-			s.root.Do(t, "POST", localOffers, harness.JSON(offer, s.seller.ID, `"customer_id":"tnt_ann"`)),
-			s.root.Do(t, "POST", localOffers, harness.JSON(offer, s.seller.ID, `"organization":"acme","partner_tenant_id":"tnt_demo"`)),
-			s.root.Do(t, "POST", localOffers, harness.JSON(offer, s.seller.ID, `"organization":"globex","stream":true`)),
-			s.root.Do(t, "POST", "/v1/admin/tenants/tnt_demo/keys", harness.JSON(`{"principal_id":"a","roles":["tenant_customer"]}`)),
-			s.seller.Do(t, "PUT", "/v1/federation/routes/rte_a",
-				harness.JSON(`{"route":{"match":{},"targets":[{"organization":"acme","seller_tenant_id":"tnt_demo","terms":{}}]}}`)),
-		} {
-			wantTexts(t, string(a.Body), `"required_store_version":18`)
-		}
-		for _, a := range []harness.Answer{
-			s.root.Do(t, "POST", localOffers, harness.JSON(offer, s.seller.ID, `"customer_id":"tnt_ann","follow_retention":true`)),
-			s.root.Do(t, "DELETE", "/v1/admin/tenants/"+s.seller.ID+"?erase=true", nil),
-		} {
-			wantTexts(t, string(a.Body), `"required_store_version":19`)
-		}
-	}
-	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
-		return s.root.Do(t, "POST", "/v1/admin/cluster:finalize", nil).Status == 200
-	}) {
-		t.Fatal("the upgrade can't be finalised")
-	}
-	ann := s.seller.Customer(t, "tnt_ann")
-	awaitReceipt(t, ann.Client, buys(t, ann, "hi", "echo: hi"), "agreed")
-}

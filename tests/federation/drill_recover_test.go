@@ -11,14 +11,14 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestDrill_RealRecoveryWithRelease recovers a seller or a buyer from data that lacks two receipts. A buyer of the
-// fourth release keeps buying, and returns the pages once it is upgraded.
+// TestDrill_RealRecoveryWithRelease recovers a seller or a buyer from data that lacks two receipts. Its
+// partner returns the pages, also if that runs the latest release.
 //
 // Requirements: N7, P8.
 func TestDrill_RealRecoveryWithRelease(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
-	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.FourthRelease)
+	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
 	if !harness.InNamespace(t, today, 10*time.Minute) {
 		return
 	}
@@ -32,9 +32,9 @@ func TestDrill_RealRecoveryWithRelease(t *testing.T) {
 			putAgent(t, m.seller, "agt_x", offeredAgent{Instructions: "Answer."})
 			m.offerOnMachines(t)
 			m.agreed(t, m.buy(t))
-			buyer, lost := m.acme.Nodes[0], m.globex.Nodes[0]
+			lost := m.globex.Nodes[0]
 			if strings.HasPrefix(name, "buyer") {
-				lost = buyer
+				lost = m.acme.Nodes[0]
 			}
 			endsTwice := m.buyer.Ask(t, "agt_x", "/wait 1s\n/say late")
 			events, _ := watch(t, m.buyer.Client, endsTwice, "model.requested")
@@ -45,13 +45,6 @@ func TestDrill_RealRecoveryWithRelease(t *testing.T) {
 			lost.DataDir = image.DataDir
 			mentions(t, recoverNode(t, lost), "must be gone", "--drill")
 			m.buy(t)
-			if buyer.Binary == old {
-				says(t, m.globex, "cluster status", "lost pages")
-				buyer.Stop(t)
-				buyer.Binary = today
-				buyer.Launch(t)
-				buyer.AwaitReady(t)
-			}
 			await(t, m.buyer.Client, endsTwice, final)
 			await(t, m.seller.Client, endsTwice, final)
 			m.buy(t) // its line follows any second one of that run
@@ -69,20 +62,7 @@ func TestDrill_RealRecoveryWithRelease(t *testing.T) {
 // Requirements: N7.
 func TestDrill_StaysOne(t *testing.T) {
 	t.Parallel()
-	staysDrill(t, harness.LatestRelease)
-}
-
-// TestDrill_StaysOneAtRelease also checks that the last release without drills refuses a drill's data.
-//
-// Requirements: N7.
-func TestDrill_StaysOneAtRelease(t *testing.T) {
-	t.Parallel()
-	staysDrill(t, harness.FourthRelease)
-}
-
-func staysDrill(t *testing.T, commit string) {
-	today, old := suite.Binary(t), harness.ReleasedBinary(t, commit)
-	knowsDrills := commit != harness.FourthRelease
+	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
 	if !harness.InNamespace(t, today, 10*time.Minute) {
 		return
 	}
@@ -104,18 +84,10 @@ func staysDrill(t *testing.T, commit string) {
 		t.Fatal(err)
 	}
 	onMachine(t, n, 1, append(recovery, "--yes-really")...)
-	refusals := map[string]string{today: "interrupted recovery"}
-	if !knowsDrills {
-		refusals[old] = "has format 2"
-	}
-	for binary, want := range refusals {
-		n.Binary = binary
-		mentions(t, onMachine(t, n, 2, "node", "run", "--data-dir", n.DataDir), want)
-	}
+	mentions(t, onMachine(t, n, 2, "node", "run", "--data-dir", n.DataDir), "interrupted recovery")
 	if err := os.RemoveAll(obstacle); err != nil {
 		t.Fatal(err)
 	}
-	n.Binary = today
 	recoverNode(t, n, "--drill", "--allow", "backups")
 	if got := clusterOf(t, c); got == original {
 		t.Errorf("the cluster id: got %s, want a new one", got)
@@ -144,11 +116,6 @@ func staysDrill(t *testing.T, commit string) {
 
 	n.DataDir = t.TempDir()
 	restore := []string{"restore", "--from", saved.file, "--seal-key-file", saved.sealKey, "--data-dir", n.DataDir, "--stack-id", n.Name}
-	if !knowsDrills {
-		n.Binary = old
-		onMachine(t, n, 5, restore...)
-	}
-	n.Binary = today
 	mentions(t, onMachine(t, n, 2, restore...), "--end-drill")
 	onMachine(t, n, 0, append(restore, "--end-drill")...)
 	n.Launch(t)

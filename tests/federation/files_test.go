@@ -256,8 +256,8 @@ func filesRefusedByHost(t *testing.T, c *couple) {
 }
 
 // filesStayHome checks that a released executor gets no run with files or a schema, and that a
-// conversation goes on there without its files, if the release takes conversations at all.
-func filesStayHome(t *testing.T, c *couple, takesMessages bool) {
+// conversation goes on there without its files.
+func filesStayHome(t *testing.T, c *couple) {
 	const conversation = `"conversation":{"id":"claim"}`
 	input := withFiles("/say seen", upload(t, c.here.Client, "dent.png", photo(15)))
 	for feature, body := range map[string]json.RawMessage{
@@ -269,8 +269,7 @@ func filesStayHome(t *testing.T, c *couple, takesMessages bool) {
 			t.Errorf("want a refusal that names %s: %v %s", feature, err, a.Body)
 		}
 	}
-	if takesMessages {
-		c.finish(t, c.here.Agent, input, conversation)
-		wantText(t, c.finish(t, c.there.Agent, withFiles("/history"), conversation), "[Files were here, which stay at their organisation.]")
-	}
+
+	c.finish(t, c.here.Agent, input, conversation)
+	wantText(t, c.finish(t, c.there.Agent, withFiles("/history"), conversation), "[Files were here, which stay at their organisation.]")
 }

@@ -33,12 +33,12 @@ func TestGrants_SharedTenant(t *testing.T) {
 		}
 	})
 
-	// Nodes of earlier releases don't name their tenant in the token.
-	for release, name := range map[string]func(f *forger) change{
-		"this release":    func(f *forger) change { return set("caller_tenant_id", f.origin) },
-		"earlier release": func(*forger) change { return set("caller_tenant_id", nil) },
+	// A peer need not name its tenant in the token.
+	for label, name := range map[string]func(f *forger) change{
+		"with a tenant": func(f *forger) change { return set("caller_tenant_id", f.origin) },
+		"no tenant":     func(*forger) change { return set("caller_tenant_id", nil) },
 	} {
-		t.Run(release, func(t *testing.T) {
+		t.Run(label, func(t *testing.T) {
 			all := forge(t, c.acme, c.globex)
 			all.tenant, all.origin, all.agent = c.there.ID, c.here.ID, c.there.Agent
 			less := *all

@@ -50,12 +50,12 @@ func TestHops(t *testing.T) {
 	}
 }
 
-// TestHops_Released puts a node of the second release at each place of a chain.
+// TestHops_MinimalPeer puts a peer without subcontracting at each place of a chain.
 //
 // Requirements: P5.
-func TestHops_Released(t *testing.T) {
+func TestHops_MinimalPeer(t *testing.T) {
 	t.Parallel()
-	hooli := newCompany(t, harness.ReleasedBinary(t, harness.SecondRelease), "hooli")
+	hooli := newCompany(t, minimalPeer(t), "hooli")
 	today := suite.Binary(t)
 	acme, globex, initech := newCompany(t, today, "acme"), newCompany(t, today, "globex"), newCompany(t, today, "initech")
 	in, out := newBorder(t, acme, globex), newBorder(t, globex, initech)
@@ -66,7 +66,6 @@ func TestHops_Released(t *testing.T) {
 	run := chainRunner(t, &subtests)
 	approve := []string{"calls:approve"}
 	run("edit for a released peer", editNotSentToReleased, toReleased, fromReleased, approve, approve)
-	run("approver at a released origin", separateApproverAtReleased, releasedOrigin, out, approve, approve)
 	run("released executor", omitsWaitingTools, in, toReleased, nil, nil)
 	run("released middle", omitsWaitingTools, toReleased, fromReleased, nil, nil)
 	run("released origin", omitsWaitingTools, releasedOrigin, out, nil, nil)

@@ -19,8 +19,8 @@ func routeTo(t *testing.T, from *harness.Tenant, agentID string) {
 
 // largeSeller returns a hub whose seller globex has 520 agents. It grants three agents to the hub's buyer, one of
 // which doesn't exist, and all agents to the tenant that is returned too.
-func largeSeller(t *testing.T, buyerBinary string) (h *hub, unlimited *harness.Tenant) {
-	h = newHub(t, buyerBinary)
+func largeSeller(t *testing.T) (h *hub, unlimited *harness.Tenant) {
+	h = newHub(t, suite.Binary(t))
 	globex := h.addSeller(t, suite.Binary(t), "globex")
 	globex.defineMany(t, 0, 520)
 	unlimited = harness.NewTenant(t, h.buyer.Root, nil)
@@ -48,7 +48,7 @@ func largeSeller(t *testing.T, buyerBinary string) (h *hub, unlimited *harness.T
 // Requirements: P3.
 func TestLargeSeller(t *testing.T) {
 	t.Parallel()
-	h, unlimited := largeSeller(t, suite.Binary(t))
+	h, unlimited := largeSeller(t)
 	globex := h.sellers[0]
 
 	got := h.command(t, "peers get globex")
@@ -68,15 +68,6 @@ func TestLargeSeller(t *testing.T) {
 		mentions(t, outputAt(t, globex.Cluster, globex.AdminKey(t), line), "warning: The list of agents is omitted")
 	}
 	mentions(t, outputAt(t, globex.Cluster, globex.tenant.Key, "peers get globex"), "only the first 500 agents")
-}
-
-// TestLargeSeller_SixthRelease checks that a buyer of Preview 6 never takes a partial list for a complete one.
-func TestLargeSeller_SixthRelease(t *testing.T) {
-	form.RequireLong(t)
-	t.Parallel()
-	h, unlimited := largeSeller(t, harness.ReleasedBinary(t, harness.SixthRelease))
-
-	mentions(t, outputAt(t, h.Cluster, unlimited.Key, "peers get globex"), "agents none disclosed")
 }
 
 // TestLargeSeller_IdleCPU checks that 200 grants cost a seller with 480 agents less than three times the CPU

@@ -176,30 +176,25 @@ func stricterJournal(t *testing.T, c *couple) {
 	}
 }
 
-// Released origins accept a withheld journal.
+// An origin of the latest release accepts a withheld journal.
 func TestPrivacy_ReleasedOrigin(t *testing.T) {
 	t.Parallel()
-	for _, commit := range harness.Releases() {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			c := pairOf(t, harness.ReleasedBinary(t, commit), suite.Binary(t), 1)
-			c.grant(t, map[string]any{"journal": "withheld"})
-			c.equip(t, "tool.ask")
-			runID := c.create(t, 0, `/call tool.echo {"margin":74}`+"\n/say 540 EUR")
-			c.alike(t, runID, "540 EUR")
-			if stream := c.here.Want(t, 200, "GET", "/v1/runs/"+runID+"/events", nil); strings.Contains(string(stream.Body), "margin") {
-				t.Errorf("acme has %s", stream.Body)
-			}
-			if a := await(t, c.here.Client, c.create(t, 0, "/error invalid_request"), final); a.Str("run.error.code") != "invalid_request" {
-				t.Errorf("a failed run ends as %s", a.Body)
-			}
-			if commit != harness.FirstRelease {
-				runID = c.createWith(t, asking, nil)
-				call := awaitCall(t, c.here.Client, runID, "answer")
-				wantAll(t, string(c.here.Want(t, 200, "GET", "/v1/calls", nil).Body), "Which order?")
-				c.here.Want(t, 200, "POST", resolvePath(runID, call), harness.JSON(`{"resolve":{"output":"4711"}}`))
-				c.alike(t, runID, "4711")
-			}
-		})
+	c := pairOf(t, harness.ReleasedBinary(t, harness.LatestRelease), suite.Binary(t), 1)
+	c.grant(t, map[string]any{"journal": "withheld"})
+	c.equip(t, "tool.ask")
+
+	runID := c.create(t, 0, `/call tool.echo {"margin":74}`+"\n/say 540 EUR")
+	c.alike(t, runID, "540 EUR")
+	if stream := c.here.Want(t, 200, "GET", "/v1/runs/"+runID+"/events", nil); strings.Contains(string(stream.Body), "margin") {
+		t.Errorf("acme has %s", stream.Body)
 	}
+	if a := await(t, c.here.Client, c.create(t, 0, "/error invalid_request"), final); a.Str("run.error.code") != "invalid_request" {
+		t.Errorf("a failed run ends as %s", a.Body)
+	}
+
+	runID = c.createWith(t, asking, nil)
+	call := awaitCall(t, c.here.Client, runID, "answer")
+	wantAll(t, string(c.here.Want(t, 200, "GET", "/v1/calls", nil).Body), "Which order?")
+	c.here.Want(t, 200, "POST", resolvePath(runID, call), harness.JSON(`{"resolve":{"output":"4711"}}`))
+	c.alike(t, runID, "4711")
 }

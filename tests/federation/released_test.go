@@ -6,57 +6,56 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestReleased checks that today's nodes and those of the first two releases tell each other how
-// forwarded runs have ended, and do without the features that those lack. tests/released checks
-// the rest of their work together.
-func TestReleased(t *testing.T) {
-	t.Parallel()
-	for _, commit := range []string{harness.FirstRelease, harness.SecondRelease} {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
-			t.Run("it executes", func(t *testing.T) {
-				t.Parallel()
-				c := pairOf(t, today, released, 1)
-				checksReleased(t, c)
-				introducesToReleased(t, c)
-				releasedExecutor(t, c)
-				filesStayHome(t, c, commit != harness.FirstRelease)
-				if commit != harness.FirstRelease { // which takes no messages
-					chatsWithReleased(t, c)
-				}
-				endsLate(t, c)
-				noReceiptWithReleased(t, c, c.here)
-				restoredBesideReleased(t, c)
-			})
-			t.Run("it forwards", func(t *testing.T) {
-				t.Parallel()
-				c := pairOf(t, released, today, 1)
-				releasedOrigin(t, c)
-				endsLate(t, c)
-				noReceiptWithReleased(t, c, c.there)
-				releasedBuyer(t, c)
-			})
-			t.Run("its peer only dials out", func(t *testing.T) { t.Parallel(); dialsOut(t, today, released) })
-			t.Run("a member is one", func(t *testing.T) { t.Parallel(); upgrades(t, pairOf(t, today, released, 1), today) })
-		})
-	}
+// minimalPeer returns the binary of a peer that reports none of the features from store version 6 on.
+func minimalPeer(t *testing.T) string {
+	t.Helper()
+	form.RequireLong(t)
+	return harness.StampedRelease(t, 5)
 }
 
-// TestReleased_Latest checks that files, schemas, waiting runs and offers work between the releases
-// that have them and today's nodes, in both directions, and while their members are upgraded.
+// TestMinimalPeer checks that today's nodes and a peer with few features tell each other how forwarded
+// runs have ended, and do without the features that it lacks.
+func TestMinimalPeer(t *testing.T) {
+	t.Parallel()
+	today, minimal := suite.Binary(t), minimalPeer(t)
+
+	t.Run("it executes", func(t *testing.T) {
+		t.Parallel()
+		c := pairOf(t, today, minimal, 1)
+		checksReleased(t, c)
+		introducesToReleased(t, c)
+		releasedExecutor(t, c)
+		filesStayHome(t, c)
+		chatsWithReleased(t, c)
+		endsLate(t, c)
+		noReceiptWithReleased(t, c, c.here)
+		restoredBesideReleased(t, c)
+	})
+
+	t.Run("it forwards", func(t *testing.T) {
+		t.Parallel()
+		c := pairOf(t, minimal, today, 1)
+		releasedOrigin(t, c)
+		endsLate(t, c)
+		noReceiptWithReleased(t, c, c.there)
+		releasedBuyer(t, c)
+	})
+
+	t.Run("its peer only dials out", func(t *testing.T) {
+		t.Parallel()
+		dialsOut(t, today, minimal)
+	})
+}
+
+// TestReleased_Latest checks that files, schemas, waiting runs and offers work between the latest
+// release and today's nodes, in both directions, and while its members are upgraded.
 func TestReleased_Latest(t *testing.T) {
 	t.Parallel()
-	for _, commit := range harness.ReleasesSince(harness.ThirdRelease) { // TestReleased has the first two
-		t.Run(commit, func(t *testing.T) { t.Parallel(); tradesWithRelease(t, commit) })
-	}
-}
-
-func tradesWithRelease(t *testing.T, commit string) {
-	today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
+	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
 	for name, binaries := range map[string][2]string{"it executes": {today, released}, "it forwards": {released, today}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -74,7 +73,24 @@ func tradesWithRelease(t *testing.T, commit string) {
 			m.agreed(t, m.buyer.Ask(t, "agt_priced", "/say hello"))
 		})
 	}
-	t.Run("a member is one", func(t *testing.T) { t.Parallel(); upgrades(t, pairOf(t, today, released, 1), today) })
+
+	t.Run("a member is one", func(t *testing.T) {
+		t.Parallel()
+		c := pairOf(t, today, released, 1)
+		for i := range 2 {
+			c.globex.AddNode(t, fmt.Sprintf("stk_globex_%d", i+2))
+		}
+		c.globex.AwaitVoters(t, 3)
+		upgrades(t, c, today)
+	})
+}
+
+// TestUpgrade_HiddenRuns upgrades a store in which the ends of forwarded runs are hidden until their
+// origin has reported them. Only the first release writes those.
+func TestUpgrade_HiddenRuns(t *testing.T) {
+	t.Parallel()
+	today := suite.Binary(t)
+	upgrades(t, pairOf(t, today, harness.ReleasedBinary(t, harness.FirstRelease), 1), today)
 }
 
 // endsLate checks that what a lost peer has done meanwhile is shown at both ends.
@@ -86,20 +102,16 @@ func endsLate(t *testing.T, c *couple) {
 	there := ear(t, c.there.Follow(t, id, ""))
 	c.proxy.Cut()
 	await(t, c.at(0), id, status("failed"))
-	heard(t, there, "run.step.completed") // a peer of the first release shows nothing after that yet
+	heard(t, there, "run.step.completed")
 	c.proxy.Heal()
 	await(t, c.at(0), id, func(a harness.Answer) bool { return a.Str("run.placement.late_result.status") == "completed" })
 	await(t, c.there.Client, id, func(a harness.Answer) bool { return a.At("run.placement.superseded") == true })
 }
 
-// upgrades upgrades globex, one member after the other, while acme can't report how the runs have ended. It checks that every upgraded
-// member shows these runs as they are, whichever version has led when they began and ended, and that in the end nothing is left of the
-// first release's hiding.
+// upgrades upgrades globex, one member after the other, while acme can't report how the runs have ended.
+// It checks that every upgraded member shows these runs as they are, whichever version has led when they
+// began and ended.
 func upgrades(t *testing.T, c *couple, today string) {
-	for i := range 2 {
-		c.globex.AddNode(t, fmt.Sprintf("stk_globex_%d", i+2))
-	}
-	c.globex.AwaitVoters(t, 3)
 	var runs []string
 	begin := func() {
 		for range 4 {
@@ -130,7 +142,7 @@ func upgrades(t *testing.T, c *couple, today string) {
 			}
 		}
 		cl.Close()
-		if i < 2 {
+		if i < len(c.globex.Nodes)-1 {
 			c.proxy.Heal()
 			begin()
 			c.proxy.Cut()

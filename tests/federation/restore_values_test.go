@@ -371,11 +371,11 @@ func TestRestoreValues_Pushed(t *testing.T) {
 	wantLetter(t, "the run", await(t, c.here.Client, runID, final).Str("run.output.text"))
 }
 
-// Routes and rulesets that Preview 6 has stored send the same bytes after the upgrade.
+// Routes and rulesets that were stored without restore_values send the same bytes after the upgrade.
 func TestRestoreValues_ReleasedRoutes(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
-	c := pairOf(t, harness.ReleasedBinary(t, harness.SixthRelease), suite.Binary(t), 1)
+	c := pairOf(t, harness.StampedRelease(t, 18), suite.Binary(t), 1)
 	c.here.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_own",
 		`{"ruleset":{"redact":["email"],"reversible":true,"custom":[{"name":"order","pattern":"ORD-\\d{4}"}]}}`)
 	c.here.Want(t, 200, "PUT", "/v1/agents/"+c.here.Agent, `{"agent":{"policy_id":"pol_reversible"}}`)
@@ -420,7 +420,6 @@ func TestRestoreValues_ReleasedRoutes(t *testing.T) {
 	n.Launch(t)
 	n.AwaitReady(t)
 	c.here.Close()
-	commandAs(t, c.acme, c.acme.AdminKey(t), true, "cluster", "finalize")
 
 	for _, ruleset := range rulesets {
 		if got := sent("after", ruleset); got != before[ruleset] {

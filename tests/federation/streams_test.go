@@ -41,19 +41,7 @@ func TestStreams(t *testing.T) {
 		agentID := []string{restoredWriter, withheldWriter, fullWriter}[i%3]
 		t.Run("cut link/"+string(api), func(t *testing.T) { m.cutLink(t, api, agentID, 3000) })
 	}
-	t.Run("cut between steps", func(t *testing.T) { m.cutBetweenSteps(t, true) })
-}
-
-// TestStreams_SeventhRelease checks the same with a seller that sends no offsets. Its bursts are short
-// enough for that seller to lose nothing itself.
-func TestStreams_SeventhRelease(t *testing.T) {
-	t.Parallel()
-	m := newStreamMarket(t, suite.Binary(t), harness.ReleasedBinary(t, harness.SeventhRelease))
-
-	for _, agentID := range []string{withheldWriter, restoredWriter} {
-		t.Run(agentID, func(t *testing.T) { m.cutLink(t, harness.ChatAPI, agentID, 200) })
-	}
-	t.Run("cut between steps", func(t *testing.T) { m.cutBetweenSteps(t, false) })
+	t.Run("cut between steps", m.cutBetweenSteps)
 }
 
 func (m *streamMarket) wantExact(t *testing.T, api harness.AnswerAPI, agentID string, tokens int) {
@@ -213,7 +201,7 @@ func (m *streamMarket) cutLink(t *testing.T, api harness.AnswerAPI, agentID stri
 }
 
 // cutBetweenSteps lets the relay return in the middle of a later model call than that which it has left.
-func (m *streamMarket) cutBetweenSteps(t *testing.T, sellerCatchesUp bool) {
+func (m *streamMarket) cutBetweenSteps(t *testing.T) {
 	first, second := vendors.LongText("first", 60), vendors.LongText("second", 200)
 	start, before, after := newModelPause(t, 0), newModelPause(t, len(first)), newModelPause(t, 2*len(second)/3)
 	client := m.ask(t, harness.ChatAPI, fullWriter, first+"\n\n"+second,
@@ -223,14 +211,12 @@ func (m *streamMarket) cutBetweenSteps(t *testing.T, sellerCatchesUp bool) {
 	client.await(t, 1)
 
 	m.cutBetween(t, before, after)
-	if sellerCatchesUp {
-		client.await(t, len(first)+after.After-heldBack)
-	}
+	client.await(t, len(first)+after.After-heldBack)
 	after.resume()
 	client.wantWhole(t)
 }
 
-// startWhenFollowed lets the model begin once the relay listens. An earlier release drops what comes sooner.
+// startWhenFollowed lets the model begin once the relay listens.
 func (m *streamMarket) startWhenFollowed(t *testing.T, start *modelPause) {
 	start.await(t)
 

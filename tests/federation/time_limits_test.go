@@ -14,16 +14,17 @@ import (
 
 // A deadline may change only if both sides have the feature time_limits, or their receipts could differ.
 func TestTimeLimits_WithRelease(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	today := suite.Binary(t)
-	released := harness.ReleasedBinary(t, harness.SeventhRelease)
+	withoutFeature := harness.StampedRelease(t, 20)
 
 	for name, c := range map[string]struct {
 		buyer, seller string
 		adopted       bool
 	}{
-		"the release buys":      {released, today, false},
-		"the release sells":     {today, released, false},
+		"the buyer lacks it":    {withoutFeature, today, false},
+		"the seller lacks it":   {today, withoutFeature, false},
 		"both have the feature": {today, today, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -32,7 +33,7 @@ func TestTimeLimits_WithRelease(t *testing.T) {
 			m.offerPriced(t, "--per-run", "0.25")
 
 			shown := squeezed(runCLI(t, m.buyer, "offers", "get", "globex/"+pricedAgent))
-			if strings.Contains(shown, "time limit 5m0s") != c.adopted {
+			if c.buyer == today && strings.Contains(shown, "time limit 5m0s") != c.adopted {
 				t.Errorf("got %s, want that it shows the agent's limit: %t", shown, c.adopted)
 			}
 

@@ -20,6 +20,21 @@ const (
 	embeddingModel              = "own/mistral-embed"
 )
 
+// The fourth release knows these commands only by their former names.
+const (
+	formerPut      = "add"
+	formerDelete   = "revoke"
+	formerPeerings = "peering"
+)
+
+// peeringsCommand returns the name of the command peerings in the binary that c runs.
+func peeringsCommand(t *testing.T, c *harness.Cluster) string {
+	if c.Nodes[0].Binary == suite.Binary(t) {
+		return "peerings"
+	}
+	return formerPeerings
+}
+
 // library is a market whose seller offers a manual, each partner's contracts, and memory.
 type library struct {
 	*settlement
@@ -27,7 +42,7 @@ type library struct {
 }
 
 // TestUpgrade_TradeOfRelease checks that the offers, memory, documents, vectors, backends and receipts which
-// the fourth release has stored work after the upgrade of each side, and after it is final.
+// the fourth release has stored work after the upgrade of each side.
 //
 // Requirements: N5, P8, P11.
 func TestUpgrade_TradeOfRelease(t *testing.T) {
@@ -50,18 +65,6 @@ func TestUpgrade_TradeOfRelease(t *testing.T) {
 		l.works(t, c.Organization+"-upgraded")
 	}
 	closedVerifies("closed-upgraded")
-	l.wantShared(t, "any namespace; put the offer again after the cluster's upgrade is finalised", "none")
-	for _, c := range []*harness.Cluster{l.globex, l.acme} {
-		var last harness.Answer
-		if !harness.Poll(bound, 50*time.Millisecond, func() bool { // until the node has reported its release
-			last = c.Admin(t, 0).Do(t, "POST", "/v1/admin/cluster:finalize", nil)
-			return last.Status == 200
-		}) {
-			t.Fatalf("got %s, want that %s finalizes", last.Body, c.Organization)
-		}
-		l.works(t, c.Organization+"-final")
-	}
-	closedVerifies("closed-final")
 	l.wantShared(t, "manual", "none")
 
 	l.seller.Want(t, 200, "PUT", "/v1/tools/tool.contracts", harness.JSON(
@@ -117,8 +120,8 @@ func (l *library) offer(t *testing.T) {
 	l.seller.Want(t, 201, "PUT", "/v1/agents/agt_library", harness.JSON(`{"agent":{%s,"memory_owner":"partner"}}`, libraryTools))
 	l.seller.Want(t, 201, "PUT", "/v1/agents/agt_diary", harness.JSON(
 		`{"agent":{"tool_ids":["tool.kv.get","tool.kv.put"],"memory_owner":"user"}}`))
-	l.atSeller(t, "offers", "add", "agt_library", "--to", "acme/"+l.buyer.ID, "--per-run", "0.02", "--share-memory")
-	l.atSeller(t, "offers", "add", "agt_diary", "--to", "acme/"+l.buyer.ID, "--per-run", "0.02")
+	l.atSeller(t, "offers", formerPut, "agt_library", "--to", "acme/"+l.buyer.ID, "--per-run", "0.02", "--share-memory")
+	l.atSeller(t, "offers", formerPut, "agt_diary", "--to", "acme/"+l.buyer.ID, "--per-run", "0.02")
 	for _, agentID := range []string{"agt_library", "agt_diary"} {
 		commandOf(t, l.acme.Nodes[0].Binary, l.acme, l.buyer.Key, true, "offers", "use", "globex/"+agentID)
 	}
@@ -141,14 +144,14 @@ func (l *library) closeLedger(t *testing.T, released string) (verifies func(name
 	}}
 	putAgent(t, supplier, "agt_x", offeredAgent{Instructions: "Answer."})
 	commandOf(t, released, initech.Cluster, initech.AdminKey(t), true,
-		"offers", "add", "agt_x", "--tenant", supplier.ID, "--to", "globex/"+l.seller.ID, "--per-run", "0.25")
+		"offers", formerPut, "agt_x", "--tenant", supplier.ID, "--to", "globex/"+l.seller.ID, "--per-run", "0.25")
 	commandOf(t, released, l.globex, l.seller.Key, true, "offers", "use", "initech/agt_x")
 	signedLine(t, l.seller, l.seller.Ask(t, "agt_x", "hi"), "agreed", quarter)
-	mentions(t, commandOf(t, released, l.globex, l.globex.AdminKey(t), true, "peering", "revoke", "initech", "--yes-really"),
+	mentions(t, commandOf(t, released, l.globex, l.globex.AdminKey(t), true, formerPeerings, formerDelete, "initech", "--yes-really"),
 		"signed the closing statement")
 	verifies = func(name string) {
 		commandOf(t, l.globex.Nodes[0].Binary, l.globex, l.globex.AdminKey(t), true,
-			"peering", "statement", peeringID, "--month", l.month, "--export", l.path(name))
+			peeringsCommand(t, l.globex), "statement", peeringID, "--month", l.month, "--export", l.path(name))
 		mentions(t, closed.verify(t, 0, name), "both sides have signed", "$0.25 for 1 run")
 	}
 	verifies("closed-released")
@@ -207,7 +210,7 @@ func (l *library) ledgerContinues(t *testing.T, stage string) {
 		key := map[string]string{"acme": l.buyer.Key, "globex": l.seller.Key}[c.Organization]
 		commandOf(t, binary, c, key, true, "receipts", "get", l.runs[0], "--content", "--out", l.path(name+".json"))
 		commandOf(t, binary, c, c.AdminKey(t), true,
-			"peering", "statement", partner, "--month", l.month, "--export", l.path(name))
+			peeringsCommand(t, c), "statement", partner, "--month", l.month, "--export", l.path(name))
 		mentions(t, l.verify(t, 0, name+".json"), "$0.02", "agreed", "input and output as signed")
 		mentions(t, l.verify(t, 0, name), fmt.Sprintf("$%.2f for %d runs", 0.02*float64(len(l.runs)), len(l.runs)))
 		first := "released-at-" + c.Organization

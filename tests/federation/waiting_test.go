@@ -179,33 +179,3 @@ func TestWaiting_Granted(t *testing.T) {
 		}
 	}
 }
-
-// Nodes of the first release get no runs whose calls have to be approved, and see no change in the runs that they send.
-func TestWaiting_Released(t *testing.T) {
-	t.Parallel()
-	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.FirstRelease)
-	t.Run("it executes", func(t *testing.T) {
-		t.Parallel()
-		c := pairOf(t, today, released, 1)
-		a := c.at(0).Do(t, "POST", "/v1/agents/"+c.there.Agent+"/runs", harness.Body(`/call tool.echo {"refund":30}`, approving))
-		if a.Status != 409 || !strings.Contains(string(a.Body), "run_waiting") {
-			t.Errorf("a call would be made without its approval: %d %s", a.Status, a.Body)
-		}
-		c.alike(t, c.create(t, 0, `/call tool.echo {"refund":30}`), "30")
-	})
-	t.Run("it forwards", func(t *testing.T) {
-		t.Parallel()
-		c := pairOf(t, released, today, 1)
-		c.equip(t, "tool.ask")
-		events := tell(t, c.at(0), c.create(t, 0, `/say done`))
-		omitted := ""
-		for _, e := range events {
-			if e.Type == "agentos.run.started" {
-				omitted = e.Raw
-			}
-		}
-		if !strings.Contains(omitted, "tool.ask") || !strings.Contains(omitted, "unsupported") {
-			t.Errorf("a run that can't wait leaves out %s", omitted)
-		}
-	})
-}

@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/tests/form"
 )
 
-// The released commits, whose binaries, data and messages later versions have to work with
+// The released commits. Today's binary works beside the latest, and opens the data of all
 // (docs/stability.md).
 const (
 	FirstRelease   = "1402a29"
@@ -45,24 +45,13 @@ func ReleasesSince(commit string) []string {
 	return all[slices.Index(all, commit):]
 }
 
-// recentReleases is the number of releases that the short form tests. It bounds the time of CI.
-const recentReleases = 2
-
-// NeedsRelease skips the short form of a test that uses a release before the recent ones.
-// ReleasedBinary calls it itself.
-func NeedsRelease(tb testing.TB, commit string) {
-	tb.Helper()
-	all := Releases()
-	isOlder := slices.Contains(all[:len(all)-recentReleases], commit)
-	if isOlder && !form.Long() {
-		tb.Skip("needs an older release, which make faults builds")
-	}
-}
-
-// ReleasedBinary returns the path of a release's binary, unless NeedsRelease skips the test.
+// ReleasedBinary returns the path of a release's binary. The short form builds only the latest release,
+// and skips a test that lets an older one write its data.
 func ReleasedBinary(tb testing.TB, commit string) string {
 	tb.Helper()
-	NeedsRelease(tb, commit)
+	if commit != LatestRelease && !form.Long() {
+		tb.Skip("needs an older release, which make faults builds")
+	}
 	return BuildRelease(tb, commit)
 }
 
@@ -74,7 +63,7 @@ func BuildRelease(tb testing.TB, commit string) string {
 }
 
 // StampedRelease returns the path of the latest release's binary, built to support no higher store
-// version. It stands for an older release, whose layouts it writes.
+// version. It writes the layouts of that version, and as a peer it lacks the later features.
 func StampedRelease(tb testing.TB, storeVersion int) string {
 	tb.Helper()
 	name := fmt.Sprintf("%s-v%d", LatestRelease, storeVersion)

@@ -1,6 +1,6 @@
-// Package released_test runs today's binary together with the released ones, their programs against
-// today's packages and nodes, and today's binary on a store of each version. Clusters whose members
-// run different releases are tested by tests/cluster/upgrade.
+// Package released_test runs today's binary together with the latest release, that release's programs
+// against today's packages and nodes, and today's binary on the data of every release. Clusters whose
+// members run different releases are tested by tests/cluster/upgrade.
 package released_test
 
 import (
@@ -18,24 +18,20 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 
-// release is a released commit, the directory of its source, and its binary.
-type release struct{ commit, source, binary string }
+// release is the directory of a release's source, and its binary.
+type release struct{ source, binary string }
 
-// TestReleased checks all that has to go on working with each release.
+// TestReleased checks all that has to go on working with the latest release.
 //
 // Requirements: N5, P2, V3.
 func TestReleased(t *testing.T) {
-	for _, commit := range harness.Releases() {
-		t.Run(commit, func(t *testing.T) {
-			r := release{commit, harness.Checkout(t, commit), harness.ReleasedBinary(t, commit)}
-			for name, test := range map[string]func(*testing.T, release){
-				"examples": examples, "client": program, "upgrade": upgrade, "pairing": pairing,
-			} {
-				t.Run(name, func(t *testing.T) {
-					t.Parallel()
-					test(t, r)
-				})
-			}
+	r := release{harness.Checkout(t, harness.LatestRelease), harness.ReleasedBinary(t, harness.LatestRelease)}
+	for name, test := range map[string]func(*testing.T, release){
+		"examples": examples, "client": program, "upgrade": upgrade, "pairing": pairing,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
 		})
 	}
 }

@@ -41,8 +41,6 @@ func TestReleased_OutsideContexts(t *testing.T) {
 
 	w.upgrade(w.cluster.Nodes[0])
 	say("old", "two", "one\ntwo")
-
-	w.finalize()
 	say("old", "three", "one\ntwo\nthree")
 	say("new", "four", "four")
 

@@ -15,12 +15,12 @@ func pairing(t *testing.T, r release) {
 	acme, globex := harness.NewOrganization(t, suite.Binary(t), &starter, "acme"), harness.NewOrganization(t, r.binary, &starter, "globex")
 	acme.AddNode(t, "stk_acme")
 	globex.AddNode(t, "stk_globex")
-	forward(t, r, acme, globex)
-	forward(t, r, globex, acme)
+	forward(t, acme, globex)
+	forward(t, globex, acme)
 }
 
 // forward pairs two organisations, forwards a run that completes and one that is canceled, and ends the peering.
-func forward(t *testing.T, r release, from, to *harness.Cluster) {
+func forward(t *testing.T, from, to *harness.Cluster) {
 	t.Helper()
 	inviter, accepter := from.Admin(t, 0), to.Admin(t, 0)
 	invited := inviter.Want(t, 201, "POST", "/v1/federation/peerings", map[string]any{"ttl_seconds": 600})
@@ -37,13 +37,6 @@ func forward(t *testing.T, r release, from, to *harness.Cluster) {
 	await(t, here.Client, "POST", "/v1/federation/routes:explain", map[string]any{"run_request": map[string]any{"agent_id": there.Agent}}, func(a harness.Answer) bool {
 		return a.At("decision.target") != nil
 	})
-
-	if from.Organization == "acme" && r.commit == harness.FirstRelease { // that peer can't follow a new CA
-		a := inviter.Want(t, 409, "POST", "/v1/admin/cluster:rotate-ca", nil)
-		if lost, _ := a.At("error.details.peerings").([]any); a.Code() != "unsupported_capability" || !slices.Equal(lost, []any{invited.Str("peering.peering_id")}) {
-			t.Errorf("a new CA that a peer would refuse: %s", a.Body)
-		}
-	}
 
 	for text, end := range map[string]string{`/call tool.kv.put {"key":"k","value":42}`: "agentos.run.completed", "/wait 10m": "agentos.run.canceled"} {
 		id := here.Want(t, 201, "POST", "/v1/agents/"+there.Agent+"/runs", harness.Body(text, nil)).Str("run.run_id")

@@ -55,7 +55,7 @@ func program(t *testing.T, r release) {
 		t.Fatal(err)
 	}
 	const here = "tests/released/testdata/client"
-	must(t, os.RemoveAll(filepath.Join(r.source, here))) // later releases have their own copy
+	must(t, os.RemoveAll(filepath.Join(r.source, here))) // the release has its own copy
 	if err := os.CopyFS(filepath.Join(r.source, here), os.DirFS("testdata/client")); err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package released_test
 
 import (
-	"fmt"
 	"maps"
 	"path/filepath"
 	"strings"
@@ -13,10 +12,10 @@ import (
 )
 
 // preview7 is the last release that stored the headers of tools unsealed.
-const preview7 = "1fec6472"
+const preview7 = harness.SeventhRelease
 
-// TestReleased_SecretsAreSealed upgrades a cluster of Preview 7 member by member. Its tools must work
-// throughout, keep their ETags and approvals, and finally leave no secret in a backup.
+// TestReleased_SecretsAreSealed upgrades a cluster of Preview 7. Its tools must work at every member,
+// keep their ETags and approvals, and finally leave no secret in a backup.
 func TestReleased_SecretsAreSealed(t *testing.T) {
 	t.Parallel()
 	w := newSecretsWorld(t, harness.ReleasedBinary(t, preview7), 3)
@@ -33,22 +32,15 @@ func TestReleased_SecretsAreSealed(t *testing.T) {
 		t.Fatalf("got a waiting call %t and secrets in %v, want true and the three fields of tools", asks, found)
 	}
 
-	for i, n := range nodes {
-		w.upgrade(n)
-		put := n.Client(w.tenant.Key).Want(t, 200, "PUT", "/v1/tools/tool.hook", w.tools["tool.hook"])
-		w.wantText(put, unencrypted, true)
-
+	before := w.toolETags()
+	w.upgrade(nodes...)
+	for _, n := range nodes {
 		w.callTools(n)
-		w.callTools(nodes[(i+1)%len(nodes)])
 	}
-
-	before := w.shownTools()
-	w.finalize()
-	w.callTools(nodes[1])
 	w.awaitNone(w.inBackup)
 
-	if after := w.shownTools(); !maps.Equal(after, before) {
-		t.Errorf("got the tools %v, want %v", after, before)
+	if after := w.toolETags(); !maps.Equal(after, before) {
+		t.Errorf("got the ETags %v, want %v", after, before)
 	}
 	w.wantText(w.tenant.Want(t, 200, "GET", "/v1/tools/tool.travel", nil), `"warnings"`, false)
 	approve(t, w.tenant.Client, waiting)
@@ -62,18 +54,17 @@ func TestReleased_SecretsAreSealed(t *testing.T) {
 	}
 }
 
-// shownTools returns the ETag and the definition of each tool.
-func (w *secretsWorld) shownTools() map[string]string {
-	shown := map[string]string{}
+// toolETags returns the ETag of each tool.
+func (w *secretsWorld) toolETags() map[string]string {
+	etags := map[string]string{}
 	for toolID := range w.tools {
-		a := w.tenant.Want(w.T, 200, "GET", "/v1/tools/"+toolID, nil)
-		shown[toolID] = fmt.Sprint(a.Header.Get("ETag"), a.At("tool"))
+		etags[toolID] = w.tenant.Want(w.T, 200, "GET", "/v1/tools/"+toolID, nil).Header.Get("ETag")
 	}
-	return shown
+	return etags
 }
 
 // TestReleased_IgnoredOAuth: an outside agent whose config.oauth Preview 6 has ignored keeps working
-// without it, before and after its secrets are sealed, until it is put again.
+// without it, also after its secrets are sealed, until it is put again.
 func TestReleased_IgnoredOAuth(t *testing.T) {
 	t.Parallel()
 	const path, ignored = "/v1/tools/tool.travel", "config.oauth is ignored"
@@ -104,7 +95,6 @@ func TestReleased_IgnoredOAuth(t *testing.T) {
 			w.upgrade(n)
 			check(true)
 
-			w.finalize()
 			w.awaitNone(w.inBackup)
 			check(true)
 

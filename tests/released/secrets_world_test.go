@@ -303,30 +303,23 @@ func (w *secretsWorld) awaitNone(search func(*harness.Node) []string) {
 	}
 }
 
-// upgrade restarts a member with today's binary.
-func (w *secretsWorld) upgrade(n *harness.Node) {
+// upgrade stops the members, and then starts them with today's binary.
+func (w *secretsWorld) upgrade(members ...*harness.Node) {
 	w.Helper()
-	n.Stop(w.T)
-	n.Binary = suite.Binary(w.T)
-	n.Launch(w.T)
-	n.AwaitReady(w.T)
+	for _, n := range members {
+		n.Stop(w.T)
+	}
+	for _, n := range members {
+		n.Binary = suite.Binary(w.T)
+		n.Launch(w.T)
+	}
+	for _, n := range members {
+		n.AwaitReady(w.T)
+	}
 
 	w.cluster.AwaitVoters(w.T, len(w.cluster.Nodes))
 	w.tenant.Close()
 	w.tenant.Root.Close()
-}
-
-// finalize waits until all members have announced their versions, and makes the upgrade final.
-func (w *secretsWorld) finalize() {
-	w.Helper()
-	var last harness.Answer
-	final := harness.Poll(time.Minute, 100*time.Millisecond, func() bool {
-		last = w.tenant.Root.Do(w.T, "POST", "/v1/admin/cluster:finalize", nil)
-		return w.cluster.Describe(w.T, 0).Int("cluster.store_version") >= 21
-	})
-	if !final {
-		w.Fatalf("got %s, want a final upgrade", last.Body)
-	}
 }
 
 func (w *secretsWorld) wantText(a harness.Answer, text string, want bool) {

@@ -8,7 +8,7 @@ import (
 )
 
 // TestReleased_TriggersAndRules: what Preview 6 has stored keeps working, its rules no longer approve a
-// forbidden word on a second line, and its failed runs can be retried once the upgrade is final.
+// forbidden word on a second line, and its failed runs can be retried.
 func TestReleased_TriggersAndRules(t *testing.T) {
 	t.Parallel()
 	const (
@@ -54,22 +54,14 @@ func TestReleased_TriggersAndRules(t *testing.T) {
 	node.Launch(t)
 	node.AwaitReady(t)
 
-	checkStored := func() {
-		t.Helper()
-		wantNeeds("-- tidy up\nDROP TABLE t", "approval")
-		wantNeeds("SELECT 1", "result")
+	wantNeeds("-- tidy up\nDROP TABLE t", "approval")
+	wantNeeds("SELECT 1", "result")
 
-		send(204, `{"status":"resolved"}`)
-		if got := send(202, alert); got != failed {
-			t.Errorf("a repeated event: got the run %s, want %s", got, failed)
-		}
+	send(204, `{"status":"resolved"}`)
+	if got := send(202, alert); got != failed {
+		t.Errorf("a repeated event: got the run %s, want %s", got, failed)
 	}
-	checkStored()
 	wantInJournal(t, tn.Client, send(202, `{"status":"firing","again":true}`), "step_limit")
-	putTrigger(409, "/say ok", `"retry_failed":true`)
-
-	await(t, cluster.Admin(t, 0), "POST", "/v1/admin/cluster:finalize", nil, func(a harness.Answer) bool { return a.Status == 200 })
-	checkStored()
 
 	putTrigger(200, "/say ok", `"retry_failed":true`)
 	retry := send(202, alert)

@@ -59,7 +59,7 @@ func upgrade(t *testing.T, r release) {
 	}
 }
 
-// fill stores data of every kind, by the commands of the first release.
+// fill stores data of every kind.
 func fill(t *testing.T, d *harness.Deployment) {
 	t.Helper()
 	for name, text := range map[string]string{
@@ -108,13 +108,17 @@ func start(t *testing.T, c *harness.Client, agent string) string {
 var (
 	sample = regexp.MustCompile(`(?m)^(agentos_\w+)(?:\{(.*)\})? `)
 	label  = regexp.MustCompile(`\w+="`)
+	// deprecated matches the lines of a metric whose help text announces its removal.
+	deprecated = regexp.MustCompile(`(?m)^# HELP \w+ Deprecated;.*\n# TYPE .*\n(?:\w.*\n)*`)
 )
 
-// metrics returns the names of the metrics of acme's node, with those of their labels. Those of libraries are left out.
+// metrics returns the names of the metrics of acme's node, with those of their labels. Those of libraries
+// and deprecated ones are left out.
 func metrics(t *testing.T, d *harness.Deployment) map[string]bool {
 	t.Helper()
 	found := map[string]bool{}
 	text := harness.NewClient(d.Node().AdminURL, "").Want(t, 200, "GET", "/metrics", nil).Body
+	text = deprecated.ReplaceAll(text, nil)
 	for _, m := range sample.FindAllStringSubmatch(string(text), -1) {
 		if name := m[1]; !strings.HasPrefix(name, "agentos_raft_") && !strings.HasPrefix(name, "agentos_memberlist_") {
 			found[name+" "+strings.Join(label.FindAllString(m[2], -1), "")] = true

@@ -25,7 +25,7 @@ import (
 func TestFileBucket_BackupsSinceRelease(t *testing.T) {
 	form.RequireLong(t) // too slow for CI
 	t.Parallel()
-	released := harness.ReleasedBinary(t, harness.FourthRelease)
+	released := harness.StampedRelease(t, keylessVersion)
 	harness.Needs(t, "weed")
 	if !harness.InNamespace(t, suite.Binary(t), 20*time.Minute) {
 		return
@@ -204,7 +204,7 @@ func backUpBesideImage(s *backupSite) {
 	s.admin(0, "backup targets run offsite")
 }
 
-// The site begins with the fourth release. Each release reads the other's backups until the upgrade is final.
+// The site begins with files that have no key. Its backups restore before and after the upgrade.
 func backUpAcrossUpgrade(s *backupSite) {
 	for range form.Pick(1, 7) {
 		s.upload(16 << 20)
@@ -214,16 +214,13 @@ func backUpAcrossUpgrade(s *backupSite) {
 	s.cluster.MountDisk(s, "stk_small", "100m")
 	s.restore(s.spare("stk_small", "--disk-floor=1MiB"), 0, append(s.newest(), s.target.Flags("--files-s3-")...)...)
 
-	back := s.spare("stk_back")
 	s.node.Stop(s)
-	back.Binary, s.node.Binary = s.node.Binary, back.Binary
+	s.node.Binary = suite.Binary(s.T)
 	s.node.Launch(s)
 	s.node.AwaitReady(s)
-	s.wantText(s.admin(5, "backup targets put other --incremental --dir", s.TempDir()), "finalize")
 	s.admin(0, "backup targets run offsite")
-	s.restore(back, 0, s.newest()...)
+	s.restore(s.spare("stk_upgraded"), 0, s.newest()...)
 
-	s.admin(0, "cluster finalize")
 	s.upload(1)
 	s.putTarget("--keep-last=2", "--incremental")
 	s.admin(0, "backup targets run offsite")

@@ -24,7 +24,7 @@ var (
 	historyPeriod = flag.Duration("history-period", time.Minute, "retention period of TestHistoryLoad_LevelDisk")
 )
 
-// TestHistoryLoad_BackfillOfRelease copies a store of Preview 5 while retention is on. The leader is
+// TestHistoryLoad_BackfillOfRelease copies an upgraded store while retention is on. The leader is
 // killed twice and the database has an outage, first on a direct connection, and then again behind PgBouncer.
 //
 // Requirements: Q2, Q3.
@@ -32,14 +32,11 @@ func TestHistoryLoad_BackfillOfRelease(t *testing.T) {
 	form.RequireLong(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the client shares its processors with the nodes
 
-	h := historyCaseOf(t, harness.NewCluster(t, harness.ReleasedBinary(t, releaseWithoutBackfill), &starter, 3))
+	h := historyCaseOf(t, harness.NewCluster(t, harness.StampedRelease(t, versionWithoutBackfill), &starter, 3))
 	want := h.createDigested(*historyRuns)
 
 	h.connect(backfillFlag, contentFlag)
 	h.setRetention("1s")
-	h.awaitStatus("held_runs", len(want))
-	h.wantOutput(h.cli("cluster", "status"), "begins after 'agentos cluster finalize")
-	h.cli("cluster", "finalize")
 
 	began := time.Now()
 	b := &backfillCase{historyCase: h, runs: int64(len(want))}
@@ -63,7 +60,7 @@ func TestHistoryLoad_BackfillOfRelease(t *testing.T) {
 	h.Equal(t)
 }
 
-const releaseWithoutBackfill = harness.FifthRelease
+const versionWithoutBackfill = 18
 
 // backfillCase follows the progress of a backfill.
 type backfillCase struct {

@@ -220,10 +220,9 @@ func TestRestore(t *testing.T) {
 	restore(fresh) // b and c have kept their files
 }
 
-// TestAdd_clusterFromUp adds a node to a cluster from "up", whose leader runs Preview 7.
+// TestAdd_clusterFromUp adds a node to a cluster from "up".
 func TestAdd_clusterFromUp(t *testing.T) {
 	t.Parallel()
-	old := harness.ReleasedBinary(t, harness.SeventhRelease)
 	a, b, c := newMachine(t, "a"), newMachine(t, "b"), newMachine(t, "c")
 
 	a.write("acme.yaml", fmt.Sprintf("organization: acme\nnodes: {stk_a: '127.0.0.1:%d', stk_b: '127.0.0.1:%d'}\n"+
@@ -234,7 +233,7 @@ func TestAdd_clusterFromUp(t *testing.T) {
 	)
 	a.run(up)
 
-	a.node = a.launch(old + " node run --config $ETC/acme/stk_a.yaml --data-dir $ETC/data")
+	a.node = a.launch("agentos node run --config $ETC/acme/stk_a.yaml --data-dir $ETC/data")
 	b.node = b.launch("agentos node run --config " + a.etc + "/acme/stk_b.yaml")
 	a.await(up)
 	a.awaitVoters(2)
@@ -245,7 +244,4 @@ func TestAdd_clusterFromUp(t *testing.T) {
 	c.setUp(joinCommand)
 	a.awaitVoters(3)
 	a.run(fmt.Sprintf(whoami, c.port))
-
-	// The older member doesn't revoke the node's secret.
-	a.run("agentos cluster remove stk_c --yes-really", "still admits stk_c", "agentos cluster secret delete jsc_node_")
 }

@@ -1,4 +1,4 @@
-// Package upgrade_test tests rolling upgrades from each release and to a higher store version,
+// Package upgrade_test tests rolling upgrades from the latest release and to a higher store version,
 // restarts of all members, and retention.
 package upgrade_test
 

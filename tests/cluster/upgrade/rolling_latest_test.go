@@ -23,56 +23,8 @@ import (
 // Requirements: N5.
 func TestRolling_LatestRelease(t *testing.T) {
 	t.Parallel()
-	rollWaitingRuns(t, harness.LatestRelease, harness.LatestStoreVersion)
-}
-
-// TestRolling_EighthRelease is the same for the first release of store version 21.
-func TestRolling_EighthRelease(t *testing.T) {
-	form.RequireLong(t)
-	t.Parallel()
-	rollWaitingRuns(t, harness.EighthRelease, 21)
-}
-
-// TestRolling_SeventhRelease is the same for the release of store version 20.
-func TestRolling_SeventhRelease(t *testing.T) {
-	form.RequireLong(t)
-	t.Parallel()
-	rollWaitingRuns(t, harness.SeventhRelease, 20)
-}
-
-// TestRolling_SixthRelease is the same for the release of store version 19.
-func TestRolling_SixthRelease(t *testing.T) {
-	form.RequireLong(t)
-	t.Parallel()
-	rollWaitingRuns(t, harness.SixthRelease, 19)
-}
-
-// TestRolling_FifthRelease is the same for the release of store version 18.
-func TestRolling_FifthRelease(t *testing.T) {
-	t.Parallel()
-	rollWaitingRuns(t, harness.FifthRelease, 18)
-}
-
-// TestRolling_FourthRelease is the same for the release of store version 14.
-func TestRolling_FourthRelease(t *testing.T) {
-	t.Parallel()
-	rollWaitingRuns(t, harness.FourthRelease, 14)
-}
-
-// TestRolling_ThirdRelease is the same for the release of store version 9.
-func TestRolling_ThirdRelease(t *testing.T) {
-	t.Parallel()
-	rollWaitingRuns(t, harness.ThirdRelease, 9)
-}
-
-// TestRolling_SecondRelease is the same for the release of store version 5.
-func TestRolling_SecondRelease(t *testing.T) {
-	t.Parallel()
-	rollWaitingRuns(t, harness.SecondRelease, 5)
-}
-
-func rollWaitingRuns(t *testing.T, commit string, storeVersion int64) {
-	old, current := harness.ReleasedBinary(t, commit), suite.Binary(t)
+	const storeVersion int64 = harness.LatestStoreVersion
+	old, current := harness.ReleasedBinary(t, harness.LatestRelease), suite.Binary(t)
 	hook := newHookLog(t)
 	c := harness.NewCluster(t, old, &starter, 3, "--tool-networks="+hook.Listener.Addr().String())
 	busy, tn := harness.NewTenant(t, c.Admin(t, 0), nil), harness.NewTenant(t, c.Admin(t, 0), nil)

@@ -69,12 +69,11 @@ func TestURLAlone(t *testing.T) {
 	w.cli(0, hint[2]+" order.yaml", "tool.order", "kind http")
 }
 
-// TestUpgradeFromRelease: an import works at each stage of an upgrade from Preview 5, and widens no tool unasked.
+// TestUpgradeFromRelease: after an upgrade, an import widens no stored tool unasked.
 func TestUpgradeFromRelease(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
-	const preview5 = harness.FifthRelease // the last release without extended imports
-	d := harness.Up(t, harness.ReleasedBinary(t, preview5))
+	d := harness.Up(t, harness.StampedRelease(t, 18)) // the last store version without extended imports
 	w := &world{d.Client(d.Key(t, "tnt_demo", "tenant_admin")), t, d}
 	w.write("api.yaml", read(vendorsDocument))
 	const flags = " --openapi api.yaml --url http://127.0.0.1:1"
@@ -86,13 +85,9 @@ func TestUpgradeFromRelease(t *testing.T) {
 	want := offers()
 
 	d.Binary = suite.Binary(t)
-	w.cli(0, "tools add before"+flags, "isn't extended")
-
 	d.Kill(t)
 	d.Up(t)
-	w.cli(0, "tools add during"+flags, "isn't extended")
 
-	w.cli(0, "cluster finalize")
 	w.cli(0, "tools add old"+flags, "with --extend")
 	if got := offers(); got != want {
 		t.Errorf(" got %s\nwant %s", got, want)

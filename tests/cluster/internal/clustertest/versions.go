@@ -35,12 +35,7 @@ func Stamped(t *testing.T, version string, storeVersion int) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Compile(t, root, version, storeVersion)
-}
 
-// Compile is Stamped for the source in root.
-func Compile(t *testing.T, root, version string, storeVersion int) string {
-	t.Helper()
 	linkerFlags := fmt.Sprintf("-X main.version=%s -X main.storeVersion=%d", version, storeVersion)
 	return harness.Compile(t, root, "./cmd/agentos", "agentos-"+version, linkerFlags)
 }

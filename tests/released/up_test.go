@@ -1,0 +1,95 @@
+package released_test
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// TestUp_BelowFloor checks that up and redeploy stop all nodes of a deployment whose store is below the
+// floor, and lose no run. They also rescue an operator who has begun to restart it node by node.
+//
+// Requirements: N5, O3.
+func TestUp_BelowFloor(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		command    string
+		restartOne bool
+	}{
+		"up":                       {"up", false},
+		"redeploy":                 {"redeploy", false},
+		"up after a restart":       {"up", true},
+		"redeploy after a restart": {"redeploy", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := harness.NewDeployment(t, harness.StampedRelease(t, 14))
+			d.Shape = []string{"--orgs", "1", "--nodes", "3"}
+			d.Up(t)
+
+			user := d.Client(d.Key(t, "tnt_demo", "tenant_user"))
+			defer user.Close()
+			runID := start(t, user, "agt_sample_echo_v1")
+
+			d.Binary = suite.Binary(t)
+			if c.restartOne {
+				restartFirstNode(t, d)
+			}
+
+			const notice = "acme has store version 14, which can't be upgraded node by node; stopping all its nodes"
+			if out := d.CLI(t, c.command); out.Code != 0 || !strings.Contains(printed(out), notice) {
+				t.Fatalf("got the exit code %d and %q, want 0 and %q", out.Code, printed(out), notice)
+			}
+
+			checkAtFloor(t, d)
+			user.Close()
+			completes(t, user, runID)
+		})
+	}
+}
+
+// restartFirstNode restarts one node with today's binary, and checks that status says why it waits.
+func restartFirstNode(t *testing.T, d *harness.Deployment) {
+	t.Helper()
+	nodes := d.Org(t, "acme").Nodes
+	reason := fmt.Sprintf("Store version 14 can't be upgraded node by node. Stop %s and %s, and start them with this release.",
+		nodes[1].StackID, nodes[2].StackID)
+
+	command := starter.Launch(t, d.Dir, d.Env, d.Argv("restart", nodes[0].StackID))
+
+	var status harness.Outcome
+	explains := harness.Poll(time.Minute, 100*time.Millisecond, func() bool {
+		status = d.CLI(t, "status")
+		return strings.Contains(printed(status), reason)
+	})
+	if !explains || status.Code != 7 {
+		t.Fatalf("status: got the exit code %d and %q, want 7 and %q", status.Code, printed(status), reason)
+	}
+
+	command.Signal(t, syscall.SIGKILL) // it would wait for the node until its time limit
+	command.Wait(t, time.Minute)
+}
+
+// checkAtFloor checks that all nodes of a deployment have been replaced, and serve at the floor.
+func checkAtFloor(t *testing.T, d *harness.Deployment) {
+	t.Helper()
+	for _, n := range d.Org(t, "acme").Nodes {
+		if harness.Alive(n.Pid) {
+			t.Errorf("%s: the old process %d still runs", n.StackID, n.Pid)
+		}
+
+		admin := harness.NewClient(n.APIURL, d.Key(t, "", "platform_admin"))
+		defer admin.Close()
+		if got := admin.Want(t, 200, "GET", "/v1/admin/cluster", nil).Int("cluster.store_version"); got != floor {
+			t.Errorf("%s: got the store version %d, want %d", n.StackID, got, floor)
+		}
+	}
+}
+
+// printed returns all output of a command, without its line breaks and padding.
+func printed(out harness.Outcome) string {
+	return strings.Join(strings.Fields(out.Stdout+" "+out.Stderr), " ")
+}
