@@ -144,7 +144,7 @@ type Tool struct {
 	InheritsRule bool `json:"-"`
 	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
 	ManagedBy string `json:"managed_by,omitempty"`
-	// CreatedAt and UpdatedAt are zero for tools that aren't stored, and for those that an earlier release has stored.
+	// CreatedAt and UpdatedAt are zero for tools that aren't stored, and for those that were stored without dates.
 	CreatedAt time.Time `json:"created_at,omitzero"`
 	UpdatedAt time.Time `json:"updated_at,omitzero"`
 }

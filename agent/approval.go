@@ -20,16 +20,6 @@ func (t *Tool) serverSettings() (config serverConfig) {
 // NamedTools returns the names in a server's config.tools, in order.
 func (t *Tool) NamedTools() []string { return slices.Sorted(maps.Keys(t.serverSettings().Tools)) }
 
-// usesSeparateApprover reports whether t or one of its tools sets separate_approver.
-func (t *Tool) usesSeparateApprover() bool {
-	for _, own := range t.serverSettings().Tools {
-		if own.SeparateApprover != nil && *own.SeparateApprover {
-			return true
-		}
-	}
-	return t.SeparateApprover
-}
-
 // checkSeparateApprover refuses separate_approver where no call needs an approval.
 func (t *Tool) checkSeparateApprover() error {
 	const hint = `approval must be "always" when separate_approver is set`

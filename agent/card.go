@@ -42,12 +42,6 @@ func (t *Tool) isA2A(kinds []string) bool {
 	return t.Kind == KindA2A && !slices.Contains(kinds, KindA2A)
 }
 
-// setsOption reports whether t's config has a member whose value is neither null nor false.
-func (t *Tool) setsOption(name string) bool {
-	value := string(membersOf(t.Config)[name])
-	return value != "" && value != "null" && value != "false"
-}
-
 // pinCard stores an outside agent's present card in t. A description that came from the former card follows.
 func (c *Catalog) pinCard(ctx context.Context, t *Tool) error {
 	if t.Kind != KindA2A || c.card == nil {

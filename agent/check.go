@@ -3,16 +3,14 @@ package agent
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 // CheckAgent validates a as PutAgent does, and changes it to the form in which it would be stored.
-func (c *Catalog) CheckAgent(ctx context.Context, by tenancy.Actor, a *Agent) (err error) {
+func (c *Catalog) CheckAgent(_ context.Context, by tenancy.Actor, a *Agent) (err error) {
 	if err := by.CheckTenant("tenant_id", a.TenantID); err != nil {
 		return err
 	}
@@ -23,41 +21,8 @@ func (c *Catalog) CheckAgent(ctx context.Context, by tenancy.Actor, a *Agent) (e
 	if a.InputSchema, err = compactSchema("input", "agent.input_schema", a.InputSchema, c.schemas); err != nil {
 		return err
 	}
-	err = c.executable(ctx, []need{
-		{a.waits() || a.MemoryOwner != "", feature.WaitingRuns},
-		{a.MemoryOwner == PartnerMemory, feature.PartnerMemory},
-		{a.hasParameters(), feature.ModelParameters},
-		{a.limitsHops(), feature.Subcontracting},
-		{a.SummarizeContext, feature.ContextSummaries},
-		{a.limited(), feature.RunLimits},
-		{a.RunRetentionMS != nil, feature.RunRetention},
-		{a.A2A != "", feature.A2A},
-		{a.InputSchema != nil || a.OnlyTool != "", feature.Offers},
-		{a.PinRuns, feature.RunDefinitions},
-	})
-	if err == nil {
-		a.OutputSchema, err = OutputSchema("agent.output_schema", a.OutputSchema, c.schemas)
-	}
+	a.OutputSchema, err = OutputSchema("agent.output_schema", a.OutputSchema, c.schemas)
 	return err
-}
-
-// need says whether a definition uses a feature.
-type need struct {
-	used    bool
-	feature feature.Feature
-}
-
-// executable returns an error if a definition needs a feature that the cluster doesn't have yet.
-func (c *Catalog) executable(ctx context.Context, needs []need) error {
-	for _, n := range needs {
-		if !n.used {
-			continue
-		}
-		if err := n.feature.Check(ctx, c.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // checkTool validates t and changes it to its stored form, except for what its server has to say.
@@ -89,26 +54,10 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 	if err := cmp.Or(t.checkSeparateApprover(), t.checkAutoApprove(), t.checkApprovalNames()); err != nil {
 		return err
 	}
-	err = c.executable(ctx, []need{
-		{t.waits(), feature.WaitingRuns},
-		{t.usesSeparateApprover(), feature.SeparateApprover},
-		{len(t.ApprovalRules()) > 0, feature.AutoApprove},
-		{t.SendCaller || len(t.Bind) > 0, feature.ToolCallers},
-		{t.isREST(c.kinds), feature.RESTTools},
-		{t.isREST(c.kinds) && t.usesRESTOptions(), feature.RESTOptions},
-		{t.isA2A(c.kinds) && t.setsOption("failed_is_crash"), feature.FailedIsCrash},
-		{t.isA2A(c.kinds) && t.setsOption("oauth"), feature.A2AOAuth},
-		{t.isA2A(c.kinds) && t.setsOption("share_memory"), feature.BuyerResources},
-		{t.isA2A(c.kinds) && t.setsOption("stateless"), feature.Transcripts},
-		{t.isA2A(c.kinds) && t.setsOption("repeat_message"), feature.Transcripts},
-		{t.RetryForMS != nil, feature.ToolRetries},
-		{t.Bind.UsesOrigin(), feature.FirstOrigins},
-		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},
-	})
 
 	ownA2A := t.Kind == KindA2A && !t.isA2A(c.kinds) // the program's kind gives oauth its own meaning
-	if err != nil || c.prepare == nil || ownA2A {
-		return err
+	if c.prepare == nil || ownA2A {
+		return nil
 	}
 	return c.prepare(ctx, t)
 }

@@ -26,7 +26,7 @@ type Details struct {
 	InputSchema  json.RawMessage `json:"input_schema,omitempty"`
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
 	// Outside is set if the agent only calls an outside agent. It is no part of the digest, which
-	// earlier releases compute without it.
+	// stored routes and peers have without it.
 	Outside *Outside `json:"outside_agent,omitempty"`
 }
 

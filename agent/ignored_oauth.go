@@ -10,7 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 
-// Up to Preview 6, an outside agent's config.oauth was stored as it was sent, and ignored. Such a tool
+// An old outside agent may have a config.oauth that was stored as it was sent, and ignored. Such a tool
 // keeps working without OAuth until it is put again.
 
 const ignoredOAuthNotice = "config.oauth is ignored, because the tool was stored by a release that didn't support it. " +

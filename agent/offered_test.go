@@ -7,19 +7,13 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// TestCatalog_Offered: an agent is offered by the Agent2Agent protocol only when all members of the cluster would keep that, and a revert offers
-// nothing again that was withdrawn.
+// TestCatalog_Offered: a revert offers no agent again by the Agent2Agent protocol that was withdrawn.
 func TestCatalog_Offered(t *testing.T) {
-	c, setVersion := versionedCatalog(t)
-	setVersion("4")
+	c, _ := newCatalog(t)
 	put := func(to string) error {
 		_, _, _, err := c.PutAgent(t.Context(), by("tnt_a"), agent.Agent{ID: "agt_1", A2A: to})
 		return err
 	}
-	if err := put(agent.Public); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("offered while a member is behind: %v", err)
-	}
-	setVersion("5")
 	for _, to := range []string{agent.Public, "none"} {
 		if err := put(to); err != nil {
 			t.Fatal(err)

@@ -8,20 +8,15 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// Members of an earlier release would ignore the parameters, and a bad value would fail every run.
+// A bad value would fail every run.
 func TestCatalog_Parameters(t *testing.T) {
-	c, setVersion := versionedCatalog(t)
+	c, _ := newCatalog(t)
 	put := func(a agent.Agent) error {
 		a.ID = "agt_1"
 		_, _, _, err := c.PutAgent(t.Context(), by("tnt_a"), a)
 		return err
 	}
 	for _, a := range []agent.Agent{{Temperature: new(0.0)}, {ReasoningEffort: "none"}, {Timezone: "UTC"}} {
-		setVersion("6")
-		if err := put(a); !fault.Is(err, fault.UnsupportedCapability) {
-			t.Errorf("%+v while a member is behind: %v", a, err)
-		}
-		setVersion("7")
 		if err := put(a); err != nil {
 			t.Errorf("%+v: %v", a, err)
 		}

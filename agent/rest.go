@@ -53,20 +53,6 @@ func (t *Tool) operations(config map[string]json.RawMessage) (map[string]operati
 	return byName, paths
 }
 
-// usesRESTOptions reports whether t's config has a member that needs feature.RESTOptions.
-func (t *Tool) usesRESTOptions() bool {
-	var config map[string]json.RawMessage
-	_ = json.Unmarshal(t.Config, &config) // any other config has no members
-
-	operations, _ := t.operations(config)
-	for _, o := range operations {
-		if o.Arguments != nil {
-			return true
-		}
-	}
-	return config["unchecked_body"] != nil || config["omit"] != nil || config["response_headers"] != nil
-}
-
 // CheckedSchema returns the schema that a call's input must match. It is the input schema, except
 // that a REST operation with unchecked_body accepts any body.
 func (t *Tool) CheckedSchema() json.RawMessage { return t.withUncheckedBody(t.InputSchema) }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -28,10 +27,6 @@ func revisionKey(tenantID, agentID string, revision int64) string {
 
 // store writes an agent. If that changes what the agent does, it becomes the agent's next revision, and the former ones stay readable.
 func (c *Commands) store(tx storage.Tx, by tenancy.By, a *Agent, details map[string]any) (created bool, err error) {
-	a.Revision = 0
-	if feature.AgentRevisions.Require(tx) != nil {
-		return c.agents.Put(tx, by, a, details)
-	}
 	former, err := c.agents.Get(tx, by.TenantID, a.ID)
 	changed := true
 	var retention *int64
@@ -116,9 +111,6 @@ type revert struct {
 // evalRevert stores what an agent was in a former revision as its next one. Repeated, it changes nothing. How long runs are kept and who
 // sees the agent stay as they are: who takes back an instruction must not delete runs by it, nor publish anything.
 func (c *Commands) evalRevert(tx storage.Tx, r revert) (Agent, error) {
-	if err := feature.AgentRevisions.Require(tx); err != nil {
-		return Agent{}, err
-	}
 	current, err := c.agents.Get(tx, r.By.TenantID, r.ID)
 	if err != nil {
 		return Agent{}, err

@@ -6,8 +6,9 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // revisions returns an agent's revisions with their instructions, the newest first, page by page.
@@ -72,43 +73,28 @@ func TestCatalog_Revisions(t *testing.T) {
 	}
 }
 
-// versionedCatalog returns a catalog, and a function that sets the version of its store.
-func versionedCatalog(t *testing.T, kinds ...string) (*agent.Catalog, func(version string)) {
+// An agent that was stored without a revision keeps what it was.
+func TestCatalog_Revisions_upgraded(t *testing.T) {
 	reg := storage.NewRegistry()
 	commands := agent.Define(reg)
-	set := storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(v))
-		return none, nil
+	putOld := storage.Define(reg, "test.put", func(tx storage.Tx, a agent.Agent) (none struct{}, err error) {
+		return none, jsonkv.Set(tx, tenancy.TenantKey(a.TenantID, "agents", a.ID), &a)
 	})
 	store := mustStore(t, reg)
-	return agent.New(agent.Options{Store: store, Commands: commands, Kinds: kinds}), func(version string) {
-		if _, _, err := set.Do(t.Context(), store, "", version); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
+	c := agent.New(agent.Options{Store: store, Commands: commands})
 
-// An agent that was stored before revisions were counted keeps what it was.
-func TestCatalog_Revisions_upgraded(t *testing.T) {
-	c, setVersion := versionedCatalog(t)
-	setVersion("2")
-	put := func(instructions string, want int64) {
-		t.Helper()
-		if a, _, _, err := c.PutAgent(t.Context(), by("tnt_a"), agent.Agent{ID: "agt_1", Instructions: instructions}); err != nil || a.Revision != want {
-			t.Fatalf("%+v, %v", a, err)
-		}
+	if _, _, err := putOld.Do(t.Context(), store, "", agent.Agent{TenantID: "tnt_a", ID: "agt_1", Instructions: "one"}); err != nil {
+		t.Fatal(err)
 	}
-	put("zero", 0)
-	put("one", 0)
-	if _, _, err := c.RevertAgent(t.Context(), by("tnt_a"), "agt_1", 1); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("reverted while a member can't read revisions: %v", err)
-	}
-	setVersion("3")
 	if got := fmt.Sprint(revisions(t, c, "tnt_a", 0)); got != "[1 one]" {
-		t.Error(got)
+		t.Errorf("got %s, want [1 one]", got)
 	}
-	put("two", 2)
+
+	a, _, _, err := c.PutAgent(t.Context(), by("tnt_a"), agent.Agent{ID: "agt_1", Instructions: "two"})
+	if err != nil || a.Revision != 2 {
+		t.Fatalf("got %+v and %v, want revision 2", a, err)
+	}
 	if got := fmt.Sprint(revisions(t, c, "tnt_a", 0)); got != "[2 two 1 one]" {
-		t.Error(got)
+		t.Errorf("got %s, want [2 two 1 one]", got)
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
@@ -123,20 +122,10 @@ func CheckOpen(t *Tool) error {
 		t.ID).With("service", "seal")
 }
 
-// storedForm seals a tool that is being put, if the cluster is ready for that. Otherwise package
+// storedForm seals a tool that is being put, if every member has the seal key. Otherwise package
 // toolseal does it later.
 func (c *Catalog) storedForm(ctx context.Context, t *Tool) (*Tool, error) {
-	if c.seal == nil || !NeedsSealing(t) {
-		return t, nil
-	}
-
-	err := feature.SealedTools.Check(ctx, c.store, storage.Read{})
-	switch {
-	case fault.Is(err, fault.UnsupportedCapability):
-		return t, nil
-	case err != nil:
-		return nil, err
-	case !c.maySeal(ctx):
+	if c.seal == nil || !NeedsSealing(t) || !c.maySeal(ctx) {
 		return t, nil
 	}
 	return SealTool(c.seal, t)
@@ -157,7 +146,7 @@ func (c *Catalog) SecretNotices(ctx context.Context, tenantID, toolID string) (n
 			return nil
 		}
 
-		notices = append(notices, unencryptedNotice(feature.SealedTools.Enabled(s)))
+		notices = append(notices, unencryptedNotice)
 		return nil
 	})
 	return notices
@@ -170,21 +159,14 @@ func (c *Catalog) PlannedSecretNotices(ctx context.Context, t *Tool) []string {
 		return nil
 	}
 
-	err := feature.SealedTools.Check(ctx, c.store, storage.Read{})
-	finalised := !fault.Is(err, fault.UnsupportedCapability)
-	if finalised && c.seal != nil && c.maySeal(ctx) {
+	if c.seal != nil && c.maySeal(ctx) {
 		return nil
 	}
-	return []string{unencryptedNotice(finalised)}
+	return []string{unencryptedNotice}
 }
 
-func unencryptedNotice(finalised bool) string {
-	until := "the cluster's upgrade is finalised"
-	if finalised {
-		until = "every member of the cluster is known to have its seal key"
-	}
-	return "The tool's secrets are stored unencrypted, in backups too, until " + until + "."
-}
+const unencryptedNotice = "The tool's secrets are stored unencrypted, in backups too, until every member of the cluster " +
+	"is known to have its seal key."
 
 // usesOAuthMember reports whether a stored tool's config.oauth, if it has one, has passed Options.PrepareTool.
 func (t *Tool) usesOAuthMember() bool {

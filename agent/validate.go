@@ -126,21 +126,6 @@ func (t *Tool) configLimit() int {
 	return maxConfig
 }
 
-// waits reports whether a, which is valid, has runs that may wait for calls.
-func (a *Agent) waits() bool {
-	d, _ := ParseRunDefaults(a.RunDefaults)
-	return d.MaxWaitMS != nil || slices.ContainsFunc(a.ToolIDs, func(toolID string) bool { return toolID == Ask || toolID == Wait })
-}
-
-// limitsHops reports whether a, which is valid, has a default for max_hops.
-func (a *Agent) limitsHops() bool {
-	d, _ := ParseRunDefaults(a.RunDefaults)
-	return d.MaxHops != nil
-}
-
-// waits reports whether calls of t may wait.
-func (t *Tool) waits() bool { return t.Approval == Always || t.WaitMS > 0 || t.Kind == "agent" }
-
 // ParseRunDefaults parses an agent's run_defaults; empty or null means no defaults.
 func ParseRunDefaults(raw json.RawMessage) (RunDefaults, error) {
 	var d RunDefaults
@@ -291,12 +276,6 @@ func ValidateLimits(path string, maxTokens *int64, maxCostUSD *float64) error {
 	return nil
 }
 
-// limited reports whether a, which is valid, limits the tokens or the cost of its runs.
-func (a *Agent) limited() bool {
-	d, _ := ParseRunDefaults(a.RunDefaults)
-	return d.MaxTokens != nil || d.MaxCostUSD != nil
-}
-
 // maxTemperature is the highest temperature that any vendor accepts.
 const maxTemperature = 2
 
@@ -312,11 +291,6 @@ func (a *Agent) validateParameters() error {
 	}
 	_, err := a.Location()
 	return err
-}
-
-// hasParameters reports whether the agent sets anything for its model calls.
-func (a *Agent) hasParameters() bool {
-	return a.Temperature != nil || a.ReasoningEffort != "" || a.Timezone != ""
 }
 
 // Location returns the agent's time zone, or nil if its model isn't told the date.

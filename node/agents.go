@@ -22,7 +22,6 @@ import (
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/local"
@@ -126,11 +125,8 @@ func (n *Node) openTools() {
 	servers := tool.NewServer(tool.ServerOptions{
 		Client:   w.serverClient,
 		Runs:     func() tool.ServerRuns { return w.runs.Service },
-		Durable:  n.gate(feature.ToolSessions),
 		OAuth:    withOAuth,
 		Personal: withLogin,
-		Usable:   n.gate(feature.ToolWorkers),
-		Waits:    n.gate(feature.ServerQuestions),
 		Reported: n.reportedTools,
 		Version:  n.o.Build.Version,
 		CheckPersonal: func(ctx context.Context, tenantID, runID string) error {
@@ -143,8 +139,8 @@ func (n *Node) openTools() {
 		Kinds: n.o.withToolKinds(map[string]tool.Kind{
 			tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), w.fetchClient),
 			tool.KindHTTP:    tool.NewWebhook(w.toolClient),
-			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
-			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
+			tool.KindWorker:  &tool.Worker{},
+			tool.KindAgent:   tool.Agents{CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
 			tool.KindA2A:     w.outsideAgents,
 			agent.KindREST:   &rest.Kind{Client: w.serverClient, OAuth: withOAuth},
@@ -167,9 +163,8 @@ func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp
 
 // openOutsideAgents returns the kind of tools a2a, and starts the leader's task that follows their calls.
 func (n *Node) openOutsideAgents(withOAuth func(*agent.Tool) (tool.Doer, error)) *tool.A2A {
-	kind := &tool.A2A{Client: n.w.serverClient, Usable: n.gate(feature.A2ATools), Files: file.AnyType{Service: n.w.files}}
+	kind := &tool.A2A{Client: n.w.serverClient, Files: file.AnyType{Service: n.w.files}}
 	kind.OAuth = withOAuth
-	kind.ResourcesUsable = n.gate(feature.BuyerResources)
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
 		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
 	}
@@ -207,16 +202,7 @@ func (n *Node) checkTool(t *agent.Tool) error {
 	if err := n.w.tools.Check(t); err != nil {
 		return err
 	}
-	if err := rule.CheckTool(t); err != nil {
-		return err
-	}
-
-	for _, r := range t.ApprovalRules() {
-		if rule.Unanchored(r.Schema) {
-			return feature.UnanchoredPatterns.Check(context.Background(), n.w.store, storage.Read{Consistency: storage.Stale})
-		}
-	}
-	return nil
+	return rule.CheckTool(t)
 }
 
 func (n *Node) openHub() {

@@ -160,7 +160,7 @@ func (c *Call) open(ctx context.Context, call chat.Call) error {
 		return err
 	}
 	c.run, err = c.s.Chats.OpenChat(ctx, c.r.Actor, c.r.AgentID, c.create, c.r.Meta, call)
-	if in.Parameters != nil && fault.Is(err, fault.UnsupportedCapability) { // a peer of an earlier release
+	if in.Parameters != nil && fault.Is(err, fault.UnsupportedCapability) { // a peer without the feature chat_input
 		c.Ignored, in.Parameters = append(c.Ignored, parameterNames(in.Parameters)...), nil
 		c.run, err = c.s.Chats.OpenChat(ctx, c.r.Actor, c.r.AgentID, c.create, c.r.Meta, call)
 	}

@@ -41,7 +41,7 @@ func (t *text) add(fragment string) {
 }
 
 // complete adds what the current paragraph lacks of whole. If the paragraph isn't its beginning, as when
-// a peer of an earlier release has lost deltas, whole becomes a new paragraph.
+// a peer has lost deltas, whole becomes a new paragraph.
 func (t *text) complete(whole string) {
 	switch have := t.paragraph.String(); {
 	case strings.HasPrefix(whole, have):

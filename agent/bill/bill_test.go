@@ -174,7 +174,7 @@ func TestCompute_UnreportedInput(t *testing.T) {
 	}
 }
 
-// A buyer without the feature buyer_faults keeps the rules that it has agreed to.
+// A sale whose record lacks the feature buyer_faults keeps the rules of its admission.
 func TestCompute_ByCode(t *testing.T) {
 	price := bill.Price{Terms: negotiation.Terms{Fee: 10, Cap: 10}, Limit: 10}
 	for _, end := range []string{

@@ -35,7 +35,7 @@ type Journal struct {
 	// Estimated are the tokens of the calls whose usage no backend has reported. They are never owed.
 	Estimated Tokens
 
-	// ByCode selects the rules for a buyer without the feature buyer_faults: a call begins when it is
+	// ByCode selects the rules for a journal without the feature buyer_faults: a call begins when it is
 	// journaled, invalid_request is the buyer's failure, and time counts whoever is unreachable.
 	ByCode bool
 	// Undecided says that the run has ended before a supplier could say whose fault that is.
@@ -113,7 +113,7 @@ func (j *Journal) Add(t event.Type, body []byte) {
 		}](body)
 		j.failure, j.waived = final.Error, final.FeeDue != nil && !*final.FeeDue
 		j.unreachable = final.Unreachable
-		// A supplier of an earlier release marks nothing, but has charged for what it took for a rejection.
+		// A supplier without buyer_faults marks nothing, but has charged for what it took for a rejection.
 		j.ByCode = j.ByCode || final.FeeDue != nil && *final.FeeDue
 		j.interrupted = j.interrupted || j.end == event.ModelRequested || j.end == event.ToolCallRequested
 	}

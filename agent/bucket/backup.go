@@ -224,17 +224,3 @@ func (w *backupWriter) writeSummary(emit func(string, []byte) error) error {
 	}
 	return emit(backup.SummaryKey, append(raw, bytes.Repeat([]byte(" "), max(0, summaryBytes-len(raw)))...))
 }
-
-type holdArgs struct {
-	ID      string `json:"id"`
-	Release bool   `json:"release,omitempty"`
-}
-
-// evalHold accepts the command with which members of earlier releases protect objects during a backup.
-// While there can be such members, a leader of this release removes no object by itself.
-func evalHold(tx storage.Tx, a holdArgs) (none struct{}, err error) {
-	if a.Release {
-		tx.Delete(holdKeys + a.ID)
-	}
-	return none, nil
-}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -19,7 +18,7 @@ const (
 	settingsKeys = allKeys + "settings/"
 	blobKeys     = allKeys + "blobs/"
 	garbageKeys  = allKeys + "garbage/"
-	holdKeys     = allKeys + "holds/"
+	holdKeys     = allKeys + "holds/" // an old store may have some; nothing reads them
 	heartbeatKey = allKeys + "heartbeat"
 	ownershipKey = allKeys + "ownership"
 )
@@ -45,8 +44,8 @@ type Blob struct {
 	Bytes      int64     `json:"bytes"`
 	Complete   bool      `json:"complete,omitempty"`
 	WriteUntil time.Time `json:"write_until"`
-	// Key encrypts the pieces, and is sealed with the seal key. Blobs from before feature.BlobKeys
-	// have none, and use the seal key itself. NeedsKey is set until SetKey.
+	// Key encrypts the pieces, and is sealed with the seal key. Old blobs have none, and use the
+	// seal key itself. NeedsKey is set until SetKey.
 	Key      []byte `json:"key,omitempty"`
 	NeedsKey bool   `json:"needs_key,omitempty"`
 }
@@ -77,8 +76,7 @@ func Begin(tx storage.Tx, tenantID, fileID, token string, size int64) (*Blob, er
 	}
 	if b == nil {
 		unique := fmt.Sprintf("%s %s %d", token, fileID, tx.Now().UnixNano())
-		b = &Blob{ID: id.Derive("", unique, 0), TenantID: tenantID, FileID: fileID, Bytes: size}
-		b.NeedsKey = feature.BlobKeys.Enabled(tx)
+		b = &Blob{ID: id.Derive("", unique, 0), TenantID: tenantID, FileID: fileID, Bytes: size, NeedsKey: true}
 	}
 	b.WriteUntil = tx.Now().Add(WriteTime())
 	return b, jsonkv.Set(tx, blobKey(tenantID, fileID), b)

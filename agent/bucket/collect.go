@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -82,7 +81,7 @@ func (s *Service) collect(
 func (s *Service) Prune(ctx context.Context, by tenancy.Actor, olderThan time.Duration) (more bool, err error) {
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
 		_, err := Get(r)
-		return cmp.Or(err, RequireWritable(r), feature.BlobKeys.Require(r))
+		return cmp.Or(err, RequireWritable(r))
 	})
 	if err != nil {
 		return false, err

@@ -27,6 +27,5 @@
 // their removal erases them. Two more rules keep a copy from doing that: a recovered cluster starts
 // suspended, and a new leader first gives a running original time to respond to its marker.
 //
-// The heartbeat of earlier releases is written until the upgrade is final. After that it is only read,
-// because an image may have been upgraded while its original wasn't.
+// An old cluster's heartbeat is only read, because an image may have been upgraded while its original wasn't.
 package bucket

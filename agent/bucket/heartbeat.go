@@ -11,41 +11,9 @@ import (
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
-// Members that lack feature.BlobKeys detect copies by a heartbeat: the leader commits a rising time,
-// and writes it to one object. A later time there than in the store comes from another cluster.
-const (
-	heartbeatObject   = "heartbeat"
-	heartbeatInterval = 10 * time.Second
-)
-
-// beat writes the next heartbeat. It raises that of another cluster, so that both stop deleting.
-func (s *Service) beat(ctx context.Context, v *state) error {
-	found, err := s.readHeartbeat(ctx)
-	if err != nil || v.upgraded && found.IsZero() {
-		return err
-	} else if v.recovered() {
-		return errSuspended()
-	}
-	next, _, err := s.o.Commands.heartbeat.Do(ctx, s.o.Store, "", found)
-	if err != nil {
-		return err
-	} else if next.IsZero() {
-		return errors.Join(errSuspended(), s.writeHeartbeat(ctx, found.Add(time.Nanosecond)))
-	}
-	return s.writeHeartbeat(ctx, next)
-}
-
-// evalHeartbeat records and returns the next heartbeat, or zero if the one found is another cluster's.
-func evalHeartbeat(tx storage.Tx, found time.Time) (next time.Time, err error) {
-	last, err := lastHeartbeat(tx)
-	if err != nil || found.After(last) {
-		return next, err
-	}
-	if next = tx.Now(); !next.After(last) {
-		next = last.Add(time.Millisecond)
-	}
-	return next, jsonkv.Set(tx, heartbeatKey, heartbeat{next})
-}
+// The bucket of an old cluster has a heartbeat: a rising time that its leader has committed, and then
+// written to one object. A later time there than in the store comes from another copy of the cluster.
+const heartbeatObject = "heartbeat"
 
 type heartbeat struct {
 	Time time.Time `json:"time"`
@@ -76,8 +44,11 @@ func (s *Service) readHeartbeat(ctx context.Context) (found time.Time, err error
 	return found, err
 }
 
-func (s *Service) writeHeartbeat(ctx context.Context, t time.Time) error {
-	return s.request(ctx, func(ctx context.Context, c *client) error {
-		return c.write(ctx, heartbeatObject, t.UTC().AppendFormat(nil, time.RFC3339Nano))
-	})
+// overruleHeartbeat deletes a heartbeat that is later than the store's.
+func (s *Service) overruleHeartbeat(ctx context.Context, stored time.Time) error {
+	found, err := s.readHeartbeat(ctx)
+	if err != nil || !found.After(stored) {
+		return err
+	}
+	return s.request(ctx, func(ctx context.Context, c *client) error { return c.Delete(ctx, heartbeatObject) })
 }

@@ -22,11 +22,11 @@ func newKey(seal backup.Sealer) ([]byte, error) {
 	return seal.Seal(keyPurpose, key)
 }
 
-// NewKey returns a key for SetKey, or nil while blobs have none. Commands can't make one, because
+// NewKey returns a key for SetKey, or nil in a drill. Commands can't make one, because
 // they have no seal key.
 func (s *Service) NewKey(ctx context.Context) ([]byte, error) {
 	v, err := s.state(ctx, storage.Read{})
-	if err != nil || !v.upgraded || v.drill {
+	if err != nil || v.drill {
 		return nil, err
 	}
 	if err := s.checkSeal(v.settings); err != nil {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -125,11 +124,6 @@ func (r *Restorer) replaceSettings(tx storage.Tx) error {
 	tx.DeleteRange(storage.Prefix(allKeys))
 	if r.settings == nil {
 		return nil
-	}
-	if !feature.FileBucket.Enabled(tx) {
-		return fault.Invalid(field,
-			"Cannot restore into a file bucket: the backup was created by an older AgentOS version. Retry without the file "+
-				"bucket settings.")
 	}
 	r.settings.CreatedAt, r.settings.UpdatedAt = tx.Now(), tx.Now()
 	return jsonkv.Set(tx, settingsKeys+settingsID, r.settings)

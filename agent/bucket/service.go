@@ -14,7 +14,6 @@ import (
 
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/storage"
@@ -27,10 +26,8 @@ type Commands struct {
 	table     tenancy.Table[Settings]
 	put       storage.Call[putArgs, bool]
 	remove    storage.Call[tenancy.By, struct{}]
-	hold      storage.Call[holdArgs, struct{}]
 	collected storage.Call[garbage, struct{}]
 	purge     storage.Call[string, struct{}]
-	heartbeat storage.Call[time.Time, time.Time]
 	key       storage.Call[Blob, *Blob]
 	ownership storage.Call[ownershipArgs, bool]
 	prune     storage.Call[pruneArgs, time.Time]
@@ -46,10 +43,8 @@ func Define(reg *storage.Registry) *Commands {
 	}}
 	c.put = storage.Define(reg, "bucket.put", c.evalPut)
 	c.remove = storage.Define(reg, "bucket.delete", c.evalRemove)
-	c.hold = storage.Define(reg, "bucket.hold", evalHold)
 	c.collected = storage.Define(reg, "bucket.collected", evalCollected)
 	c.purge = storage.Define(reg, "bucket.purge", evalPurge)
-	c.heartbeat = storage.Define(reg, "bucket.heartbeat", evalHeartbeat)
 	c.key = storage.Define(reg, "bucket.key", evalKey)
 	c.ownership = storage.Define(reg, "bucket.ownership", evalOwnership)
 	c.prune = storage.Define(reg, "bucket.prune", evalPrune)
@@ -110,10 +105,9 @@ func New(o Options) *Service {
 	s := &Service{o: o, failures: zaplog.NewLimiter(time.Minute), hanging: breaker{tolerant: true}}
 	s.connecting = make(chan struct{}, 1)
 	s.task = leader.Start(leader.Options{
-		Store: o.Store, Name: "file_bucket", Pass: s.pass, Watch: []string{settingsKeys, ownershipKey, feature.VersionKey},
-		End: func() { s.leadership = leadership{}; s.purging.Clear() },
-		// Object to a copy several times between its heartbeats, because each can overwrite one objection.
-		MaxBackoff: heartbeatInterval / 4, Logger: o.Logger,
+		Store: o.Store, Name: "file_bucket", Pass: s.pass, Watch: []string{settingsKeys, ownershipKey},
+		End:        func() { s.leadership = leadership{}; s.purging.Clear() },
+		MaxBackoff: maxBackoff, Logger: o.Logger,
 	})
 	return s
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -51,9 +50,9 @@ func (v *Settings) grace() time.Duration {
 type state struct {
 	settings *Settings // nil without a bucket
 	ownership
-	epoch                       string
-	heartbeat                   time.Time
-	drill, upgraded, hasGarbage bool
+	epoch             string
+	heartbeat         time.Time
+	drill, hasGarbage bool
 }
 
 func (s *Service) state(ctx context.Context, read storage.Read) (v state, err error) {
@@ -67,7 +66,6 @@ func (s *Service) state(ctx context.Context, read storage.Read) (v state, err er
 		v.heartbeat, errs[2] = lastHeartbeat(r)
 		v.drill, errs[3] = drill.Active(r)
 		errs[4] = r.Scan(storage.Prefix(garbageKeys), func(string, []byte) bool { v.hasGarbage = true; return false })
-		v.upgraded = feature.BlobKeys.Enabled(r)
 		return cmp.Or(errs[:]...)
 	})
 	return v, err
@@ -149,10 +147,8 @@ func (s *Service) Put(
 		if epoch, err = s.o.Epoch(r); err != nil {
 			return err
 		}
-		if old, err = readSettings(r); err == nil && grace != 0 {
-			err = feature.BlobKeys.Require(r)
-		}
-		return cmp.Or(err, feature.FileBucket.Require(r), RequireWritable(r))
+		old, err = readSettings(r)
+		return cmp.Or(err, RequireWritable(r))
 	})
 	if err == nil {
 		v, err = s.prepare(ctx, s3)
@@ -182,11 +178,9 @@ func (s *Service) confirmOwner(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found, err := s.readHeartbeat(ctx)
-	if !v.upgraded || found.After(v.heartbeat) {
-		err = s.writeHeartbeat(ctx, v.heartbeat)
-	}
-	if s.confirmed.Store(true); err == nil && v.upgraded {
+	err = s.overruleHeartbeat(ctx, v.heartbeat)
+	s.confirmed.Store(true)
+	if err == nil {
 		_, _, err = s.checkOwner(ctx, confirm)
 	}
 	return err
@@ -215,7 +209,7 @@ func (s *Service) probe(ctx context.Context, v *Settings, limit time.Duration) e
 
 func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 	old, err := readSettings(tx)
-	if err = cmp.Or(err, feature.FileBucket.Require(tx)); err != nil {
+	if err != nil {
 		return false, err
 	}
 	if old != nil && a.Settings.GraceSeconds == 0 {
@@ -265,19 +259,20 @@ func requireUnused(r storage.Reader, action string) error {
 // Delete removes the settings, or returns fault.Conflict while the bucket holds files. With abandon,
 // the objects of deleted files and unfinished uploads don't count, and stay in the bucket.
 func (s *Service) Delete(ctx context.Context, by tenancy.Actor, abandon bool) (index uint64, err error) {
-	command := s.o.Commands.remove
-	err = storage.Find(ctx, s.o.Store, storage.Read{}, func(r storage.Snapshot) (err error) {
-		if _, err = Get(r); err == nil && abandon {
-			command, err = s.o.Commands.abandon, feature.BlobKeys.Require(r)
-		}
+	err = storage.Find(ctx, s.o.Store, storage.Read{}, func(r storage.Snapshot) error {
+		_, err := Get(r)
 		return err
 	})
-	if err == nil && !abandon {
+	if err != nil {
+		return 0, err
+	}
+
+	command := s.o.Commands.abandon
+	if !abandon {
+		command = s.o.Commands.remove
 		s.pruneBeforeLeaving(ctx, by)
 	}
-	if err == nil { // so the leader knows the command
-		_, index, err = command.Do(ctx, s.o.Store, id.New(id.Command), by.ForPlatform())
-	}
+	_, index, err = command.Do(ctx, s.o.Store, id.New(id.Command), by.ForPlatform())
 	return index, err
 }
 

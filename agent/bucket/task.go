@@ -16,6 +16,8 @@ const (
 	noticeTime = 45 * time.Second
 	// maxTick is the longest step of ownership.Uptime, and the longest time between two collections.
 	maxTick = 10 * time.Minute
+	// maxBackoff limits the pause after a failed pass.
+	maxBackoff = 2500 * time.Millisecond
 )
 
 // leadership holds monotonic times of this node's leadership. Only passes use it.
@@ -28,8 +30,6 @@ func (s *Service) pass(ctx context.Context) (wait time.Duration, err error) {
 	switch {
 	case err != nil || v.settings == nil || v.drill:
 		return leader.Idle, err
-	case !v.upgraded:
-		return heartbeatInterval, s.beat(ctx, &v)
 	case time.Since(l.lastMarker) >= markerInterval:
 		mode = renew
 	case v.Suspended && v.Next == "":
@@ -45,10 +45,7 @@ func (s *Service) pass(ctx context.Context) (wait time.Duration, err error) {
 	if mode == renew && !inherited {
 		l.lastMarker = now
 	}
-	if v.Last == "" { // a last heartbeat stops images from before the upgrade
-		err = s.beat(ctx, &v)
-	}
-	writeErr := cmp.Or(err, s.writeMarker(ctx, &v, newest))
+	writeErr := s.writeMarker(ctx, &v, newest)
 	if v.Suspended {
 		return 0, errSuspended()
 	}

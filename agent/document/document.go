@@ -32,7 +32,7 @@ type Document struct {
 	Passages []Passage
 	// Warnings tell the file's owner what the passages lack.
 	Warnings []string
-	// Optional marks the formats that earlier releases skipped, such as XLSX. Such a file must not
+	// Optional marks the formats that an old load has skipped, such as XLSX. Such a file must not
 	// make a load fail on its quota.
 	Optional bool
 }

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// maxDeltaText limits the text of one delta. Relays of earlier releases drop frames of more than
+// maxDeltaText limits the text of one delta. A peer's relay may drop frames of more than
 // 64 KiB, and JSON can need six bytes for one.
 const maxDeltaText = 8 << 10
 

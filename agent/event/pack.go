@@ -17,8 +17,7 @@ const packFormat = 1
 
 // A Pack is the stored form of consecutive events of one run that were appended at the same time.
 // It has their common fields once, and is stored under the Key of its last event. A stored envelope
-// thus behaves like a pack of one event, and a journal may contain both. Packs need
-// feature.PackedJournals.
+// thus behaves like a pack of one event, and a journal may contain both.
 type Pack struct {
 	Head   Head
 	Time   time.Time

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -56,13 +55,11 @@ func (s *Service) Unverified() bool {
 	return err != nil || b != nil
 }
 
-// configure stores this node's settings, and sets d.configured unless the store version is too low.
+// configure stores this node's settings, and sets d.configured.
 // It leaves a backfill and its content on, which only Service.forget ends.
 func (d *delivery) configure(ctx context.Context) error {
 	var stored registered
-	var supported bool
 	err := d.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		supported = feature.Backfill.Enabled(r)
 		stored, err = readReceiver(r, d.name)
 		return err
 	})
@@ -76,9 +73,6 @@ func (d *delivery) configure(ctx context.Context) error {
 		want.Content = want.Content || stored.Content
 	}
 	if want != stored.Settings {
-		if !supported {
-			return nil
-		}
 		if _, _, err := d.o.Commands.configure.Do(ctx, d.o.Store, "", configureArgs{d.name, want}); err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -102,9 +101,7 @@ func (b *Backfill) restart(tx storage.Tx) error {
 
 // noteGap records that the archive may lack runs that have ended so far.
 func noteGap(tx storage.Tx) {
-	if feature.Backfill.Enabled(tx) {
-		tx.Set(gapKey, strconv.AppendInt(nil, tx.Now().UnixMilli(), 10))
-	}
+	tx.Set(gapKey, strconv.AppendInt(nil, tx.Now().UnixMilli(), 10))
 }
 
 // Settings say how much an archive gets.
@@ -128,9 +125,6 @@ type configureArgs struct {
 
 // evalConfigure changes a receiver's settings, and starts, restarts or ends the backfill accordingly.
 func evalConfigure(tx storage.Tx, a configureArgs) (none struct{}, err error) {
-	if err := feature.Backfill.Require(tx); err != nil {
-		return none, err
-	}
 	list, err := readReceivers(tx)
 	i := slices.IndexFunc(list, named(a.Name))
 	if err != nil || i < 0 {

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/leader"
@@ -245,9 +244,6 @@ type openArgs struct {
 }
 
 func evalOpen(tx storage.Tx, a openArgs) (none struct{}, err error) {
-	if err := feature.Feed.Require(tx); err != nil {
-		return none, err
-	}
 	list, err := readReceivers(tx)
 	same := func(o registered) bool { return o.Name == a.Name && o.Holds == a.Holds }
 	if err != nil || slices.ContainsFunc(list, same) {

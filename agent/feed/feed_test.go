@@ -13,7 +13,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/agent/feed"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 )
@@ -67,16 +66,11 @@ type world struct {
 	store   *mem.Store
 	service *feed.Service
 	end     storage.Call[ending, struct{}]
-	version storage.Call[string, struct{}]
 }
 
 func newWorld(targets map[string]feed.Target) *world {
 	w, reg := new(world), storage.NewRegistry()
 	commands := feed.Define(reg)
-	w.version = storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(v))
-		return none, nil
-	})
 	w.end = storage.Define(reg, "test.end", func(tx storage.Tx, e ending) (none struct{}, err error) {
 		return none, feed.Note(tx, "tnt_a", e.RunID, 7, !e.Waiting)
 	})
@@ -170,20 +164,8 @@ func TestFeed_bounded(t *testing.T) {
 	})
 }
 
-// A cluster whose members don't all know the feed stores nothing, and one whose leader has no receivers any more forgets them.
+// A cluster whose leader has no receivers any more forgets them.
 func TestFeed_off(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(map[string]feed.Target{"away": {Receiver: &receiver{hangs: true}}})
-		if _, _, err := w.version.Do(t.Context(), w.store, "", "4"); err != nil {
-			t.Fatal(err)
-		}
-		w.store.Start()
-		defer w.close()
-		time.Sleep(time.Minute)
-		if w.mustEnd(t, "run_a"); w.left(t) != 0 {
-			t.Error("the feed was written too early")
-		}
-	})
 	synctest.Test(t, func(t *testing.T) {
 		reg := storage.NewRegistry()
 		commands := feed.Define(reg)

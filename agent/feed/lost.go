@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -44,10 +43,6 @@ type DeletedRun struct {
 
 // NoteDeleted remembers a run that retention deletes, unless a run of its tenant that ended later is known.
 func (b *Backfill) NoteDeleted(tx storage.Tx, run EndedRun) error {
-	if !feature.LostHistory.Enabled(tx) {
-		return nil
-	}
-
 	var last DeletedRun
 	if _, err := jsonkv.Get(tx, deletedKey(run.TenantID), &last); err != nil || last.EndedMS > run.EndedMS {
 		return err
@@ -173,10 +168,6 @@ func evalMissing(tx storage.Tx, a missingArgs) (none struct{}, err error) {
 
 // DismissMissing ends the warning that the archive lacks deleted runs. It releases no stored run.
 func (s *Service) DismissMissing(ctx context.Context, by tenancy.Actor) (index uint64, err error) {
-	if err := feature.LostHistory.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return 0, err
-	}
-
 	for more := true; more && err == nil; {
 		more, index, err = s.o.Commands.dismiss.Do(ctx, s.o.Store, id.New(id.Command), by.ForPlatform())
 	}

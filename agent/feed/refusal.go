@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -51,10 +50,6 @@ type Resolution struct {
 
 // Resolve retries or releases refused runs, and returns their number.
 func (s *Service) Resolve(ctx context.Context, by tenancy.Actor, r Resolution) (runs int, index uint64, err error) {
-	if err := feature.Backfill.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return 0, 0, err
-	}
-
 	args := resolveArgs{Resolution: r, By: by.ForPlatform(), From: refusedKeys}
 	for {
 		page, index, err := s.o.Commands.resolve.Do(ctx, s.o.Store, id.New(id.Command), args)

@@ -25,8 +25,6 @@ const (
 	gather = 500 * time.Millisecond
 	// maxBackoff limits the pause after failures. A bad run is recognised only at the next attempt.
 	maxBackoff = 15 * time.Second
-	// settling is how long a new cluster may take to agree on its store version.
-	settling = 2 * time.Second
 	// maxWait limits how long a timer is trusted: times refer to the wall clock, which may be changed.
 	maxWait = time.Minute
 	// closeAfter is how long a receiver is remembered that the leader doesn't have. So one that other nodes still have outlives a rolling restart.
@@ -211,9 +209,6 @@ func (d *delivery) reset() {
 func (d *delivery) pass(ctx context.Context) (time.Duration, error) {
 	if !d.opened {
 		_, _, err := d.o.Commands.open.Do(ctx, d.o.Store, "", openArgs{d.name, d.target.Holds})
-		if err != nil && time.Since(d.task.Began()) < settling {
-			return settling / 20, nil
-		}
 		d.opened = err == nil
 		return 0, err
 	}
@@ -229,9 +224,6 @@ func (d *delivery) pass(ctx context.Context) (time.Duration, error) {
 	}
 	wait, err := deliver(ctx)
 	d.recordOutcome(err)
-	if !d.configured { // the upgrade may be finalised at any moment
-		wait = min(wait, gather)
-	}
 	if fault.Is(err, fault.Conflict) { // a former leader has changed the settings
 		d.configured = false
 	}

@@ -158,7 +158,7 @@ func (s *Service) Coverage(r storage.Reader) (Coverage, error) {
 		return c, err
 	}
 	raw, err := r.Get(gapKey)
-	if err != nil || raw == nil { // an earlier release has connected the archive
+	if err != nil || raw == nil { // an old store has no record of when the archive was connected
 		return c, err
 	}
 	ms, err := strconv.ParseInt(string(raw), 10, 64)

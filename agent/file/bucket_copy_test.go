@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/drill"
@@ -197,21 +196,31 @@ func (w *world) restart() *world {
 	return start(latency{})
 }
 
-// A copy's deletion of a tenant leaves the keyless files of an original that runs, upgraded or not.
+// A copy's deletion of a tenant leaves the keyless files of an original that runs.
 func TestBucket_ImageDeletesTenant(t *testing.T) {
-	for _, version := range []string{"14", "16"} {
-		withBucket(t, func(w *world) {
-			fileID := w.uploadKeyless()
-			w.set(feature.VersionKey, version)
-			clone := w.image()(latency{})
-			clone.set(feature.VersionKey, "16")
-			for range 2 {
-				clone.wantPurged(false)
-				w.wantObjects(time.Hour, 3)
-			}
-			w.wantContent(fileID)
-		})
-	}
+	withBucket(t, func(w *world) {
+		fileID := w.uploadKeyless()
+		clone := w.image()(latency{})
+		synctest.Wait()
+		for range 2 {
+			clone.wantPurged(false)
+			w.wantObjects(time.Hour, 3)
+		}
+		w.wantContent(fileID)
+	})
+}
+
+// A heartbeat that is later than the store's shows that there is another copy, until a put decides.
+func TestBucket_HeartbeatOfOtherCopy(t *testing.T) {
+	withBucket(t, func(w *world) {
+		w.deleteFile(w.uploadThree())
+		w.putSealed("heartbeat", time.Now().Add(time.Hour).AppendFormat(nil, time.RFC3339Nano))
+		w.wantCode(fault.Conflict, w.prune(0))
+		w.wantObjects(afterGrace, 3)
+
+		w.must(w.putBucket("https://a.invalid", "files"))
+		w.wantObjects(afterGrace, 0)
+	})
 }
 
 // A drill reads production's bucket, and changes nothing there.

@@ -3,14 +3,15 @@ package file_test
 import (
 	"bytes"
 	"encoding/base64"
+	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/agent/bucket"
-	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 func (w *world) set(key, value string) {
@@ -20,11 +21,34 @@ func (w *world) set(key, value string) {
 	synctest.Wait()
 }
 
-// uploadKeyless uploads a file as before feature.BlobKeys.
+// putSealed writes an object that is sealed with the seal key itself.
+func (w *world) putSealed(name string, content []byte) {
+	w.Helper()
+	sealed, err := w.seal.Seal("the file object "+name, content)
+	w.must(err)
+	w.must(w.objects.Put(w.Context(), name, sealed))
+}
+
+// uploadKeyless stores a file in the old layout, in which a blob has no key of its own.
 func (w *world) uploadKeyless() (fileID string) {
-	w.set(feature.VersionKey, "14")
-	defer w.set(feature.VersionKey, "16")
-	return w.uploadThree()
+	w.Helper()
+	fileID = w.uploadThree()
+
+	var b *bucket.Blob
+	_, _, err := w.do.Do(w.Context(), w.store, "", func(tx storage.Tx) (err error) {
+		if b, err = bucket.Find(tx, "tnt_b", fileID); err != nil {
+			return err
+		}
+		b.Key = nil
+		return jsonkv.Set(tx, "file-bucket/blobs/tnt_b/"+fileID, b)
+	})
+	w.must(err)
+
+	for n, piece := range slices.Collect(slices.Chunk(threePieces, bucket.PieceBytes)) {
+		w.putSealed(fmt.Sprintf("%s-%02d", b.ID, n), piece)
+	}
+	synctest.Wait()
+	return fileID
 }
 
 func (w *world) prune(olderThan time.Duration) (err error) {
@@ -72,18 +96,13 @@ func TestBucket_Erasure(t *testing.T) {
 	})
 }
 
-// Nothing is removed during an upgrade. Afterwards, a tenant's keyless files go at once, deleted or not.
-func TestBucket_Upgrade(t *testing.T) {
+// A deleted tenant's keyless files go at once, deleted or not.
+func TestBucket_PurgeKeyless(t *testing.T) {
 	withBucket(t, func(w *world) {
-		w.set(feature.VersionKey, "14")
-		w.uploadThree()
-		w.deleteFile(w.uploadThree())
+		w.uploadKeyless()
+		w.deleteFile(w.uploadKeyless())
 		w.wantPurged(false)
-		w.wantCode(fault.UnsupportedCapability, w.prune(0))
-		w.wantCode(fault.UnsupportedCapability, w.putBucket("https://a.invalid", "files")) // for its grace period
-		w.wantObjects(time.Hour, 6)
-		w.set(feature.VersionKey, "16")
-		w.wantObjects(time.Minute, 0)
+		w.wantObjects(2*time.Minute, 0)
 		w.wantPurged(true)
 	})
 }

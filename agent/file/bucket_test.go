@@ -16,7 +16,6 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 )
 
 var threePieces = bytes.Repeat([]byte("confidential. "), 40_000)
@@ -174,7 +173,7 @@ func TestBucket_Outage(t *testing.T) {
 	})
 }
 
-// No change of the settings strands a file, and none is made during an upgrade.
+// No change of the settings strands a file.
 func TestBucket_Settings(t *testing.T) {
 	withBucket(t, func(w *world) {
 		fileID, by := w.uploadThree(), actor("tnt_b", "")
@@ -191,9 +190,5 @@ func TestBucket_Settings(t *testing.T) {
 		w.wantObjects(0, 0)
 		w.wantContent(w.uploadThree())
 		w.wantObjects(bucket.WriteTime(), 0)
-
-		w.set(feature.VersionKey, "12")
-		_, _, err = w.bucket.Put(w.Context(), by, backup.S3{}, 0)
-		w.wantCode(fault.UnsupportedCapability, err)
 	})
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -147,7 +146,7 @@ func (c *Commands) evalCommit(tx storage.Tx, a commitArgs) (committed, error) {
 		tx.Set(ownerKey(f.TenantID, f.Owner, f.ID), nil)
 	}
 	_, err = c.table.Put(tx, a.By, f, f.auditDetails(originOf(tx, a.TenantID, a.RunID)))
-	if err == nil && a.RunID != "" && feature.OutsideAgents.Enabled(tx) {
+	if err == nil && a.RunID != "" {
 		err = Attach(tx, a.TenantID, a.RunID, f.ID)
 	}
 	return committed{File: f.File}, err

@@ -17,7 +17,6 @@ import (
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
@@ -241,26 +240,6 @@ func TestCreate_Again(t *testing.T) {
 	w.must(err)
 	if anew, replayed, err := w.upload("tnt_b", "key", "a.txt", []byte("two")); err != nil || replayed || anew.ID == first.ID {
 		t.Errorf("after a delete, the key gives %+v, replayed %v, %v", anew, replayed, err)
-	}
-}
-
-// TestCreate_Upgrade: while a member of the cluster can't read files, none may be stored.
-func TestCreate_Upgrade(t *testing.T) {
-	reg := storage.NewRegistry()
-	commands := file.Define(reg)
-	setVersion := storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(v))
-		return none, nil
-	})
-	store := mem.New(mem.Options{Registry: reg})
-	store.Start()
-	defer store.Close()
-	if _, _, err := setVersion.Do(t.Context(), store, "", "3"); err != nil {
-		t.Fatal(err)
-	}
-	s := file.New(file.Options{Store: store, Commands: commands})
-	if _, _, _, err := s.Create(t.Context(), actor("tnt_a", ""), file.Upload{Name: "a", Body: strings.NewReader("x")}); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("an upload during an upgrade: %v", err)
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
@@ -96,7 +95,7 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *Fi
 		// A member must not be given what its principal has uploaded in another role, which it doesn't own.
 		one.Key = idempotencyKey(one.TenantID, path.Join(by.Auth.Principal.ID, one.Owner), by.Idem.Key)
 	}
-	known, err := s.begin(ctx, one.Key)
+	known, err := s.isKnown(ctx, one.Key)
 	if err != nil {
 		return nil, false, 0, err
 	}
@@ -114,12 +113,12 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *Fi
 	return &done.File, done.Replayed, index, nil
 }
 
-// begin reports whether a file was uploaded under an idempotency key, or returns an error while there can't be any files.
-func (s *Service) begin(ctx context.Context, key string) (known bool, err error) {
+// isKnown reports whether a file was uploaded under an idempotency key, which may be "".
+func (s *Service) isKnown(ctx context.Context, key string) (known bool, err error) {
+	if key == "" {
+		return false, nil
+	}
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		if err := feature.Files.Require(r); err != nil || key == "" {
-			return err
-		}
 		raw, err := r.Get(key)
 		known = raw != nil
 		return err
@@ -178,7 +177,7 @@ func (s *Service) writePieces(ctx context.Context, f *stored, u *Upload, known b
 	}
 	f.MediaType, f.SHA256 = look.mediaType(u.MediaType, f.Name), hex.EncodeToString(hash.Sum(nil))
 	mediaType, charset, err := look.legacyText(u.MediaType, f.Name)
-	if charset != "" && feature.FileCharsets.Check(ctx, s.store, storage.Read{}) == nil {
+	if charset != "" {
 		f.MediaType, f.Charset = mediaType, charset
 	}
 	if f.Result { // nobody can declare its charset, so it is kept as bytes

@@ -6,7 +6,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -61,7 +60,7 @@ func openUpload(tx storage.Tx, tenantID, fileID string, first bool) (*upload, er
 		return nil, errGivenUp()
 	}
 	tx.Set(tenancy.DueKey(tenancy.DueFile, tx.Now().Add(UploadTime()), tenantID, fileID), nil)
-	return new(upload), feature.Files.Require(tx)
+	return new(upload), nil
 }
 
 // charge makes the upload count at least size bytes towards the tenant's quota; see writeArgs.Paid.

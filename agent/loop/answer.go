@@ -50,8 +50,8 @@ func (s *State) foldOutputText(body *payload.ModelCompleted) {
 	s.answer = answer
 }
 
-// reopenAnswer takes back an answer after which the journal goes on with another model call: a worker of
-// an earlier release has found no JSON in it.
+// reopenAnswer takes back an answer after which the journal goes on with another model call: in an old
+// journal, the worker has found no JSON in it.
 func (s *State) reopenAnswer() {
 	if s.answer != nil {
 		s.answer = nil

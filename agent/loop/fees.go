@@ -9,13 +9,13 @@ import (
 
 // This file marks the failures of tools whose cause depends on the feature refined_fees.
 
-// toolFailure returns the error of a tool call for the journal. A partner without the feature has
-// agreed that every refusal by an HTTP tool is a rejection of its input.
+// toolFailure returns the error of a tool call for the journal. In a partner's run whose record
+// lacks the feature, every refusal by an HTTP tool is a rejection of the input.
 func (p *Plan) toolFailure(err error) *payload.Error {
 	e := rejection(err)
 
-	formerRules := p.ForPartner && !p.RefinedFees
-	if formerRules && e.Code == fault.InvalidRequest && tool.RefusesCall(httpStatus(e)) {
+	everyRefusal := p.ForPartner && !p.RefinedFees
+	if everyRefusal && e.Code == fault.InvalidRequest && tool.RefusesCall(httpStatus(e)) {
 		return e.With(payload.DetailCause, payload.CauseInput)
 	}
 	return e

@@ -20,7 +20,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/meter"
 	"github.com/nexixai/agentos/model/modeltest"
@@ -45,8 +44,6 @@ type node struct {
 	tenants *tenancy.Directory
 	// commands counts the commands of the service of runs, by kind.
 	commands *counted
-	// setVersion sets the version of the store, as the end of an upgrade does.
-	setVersion storage.Call[feature.Feature, struct{}]
 }
 
 // counted is a store that counts commands.
@@ -82,7 +79,7 @@ func newNode(tb testing.TB, quotas string) *node {
 	tb.Helper()
 	reg := storage.NewRegistry()
 	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg)
-	n := &node{queue: queue.Define(reg), setVersion: storage.Define(reg, "test.version", evalSetVersion)}
+	n := &node{queue: queue.Define(reg)}
 	runCommands, memoryCommands := wiring.Define(reg, tenantCommands, agentCommands), memory.Define(reg)
 	n.store = mem.New(mem.Options{Registry: reg})
 	n.tenants = tenancy.New(tenancy.Options{Store: n.store, Commands: tenantCommands})

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -63,7 +62,7 @@ func ExportBuyers(store storage.Store) tenancy.Exporter {
 
 // recordPut audits a write, and lists a private namespace under its buyer.
 func (a *putArgs) recordPut(tx storage.Tx) error {
-	if !a.Buyer.IsZero() && feature.Erasure.Enabled(tx) {
+	if !a.Buyer.IsZero() {
 		listed := a.Buyer
 		listed.FirstOrigin = cmp.Or(listed.FirstOrigin, "-")
 		tx.Set(BuyerPrefix(a.TenantID, listed)+a.Namespace, []byte(a.Namespace))

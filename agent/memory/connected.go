@@ -172,7 +172,7 @@ func (s *Store) Model(ctx context.Context, tenantID string) (string, error) {
 		if current = string(raw); err != nil || raw != nil {
 			return err
 		}
-		// Earlier releases have the model's name only in its vectors.
+		// An old store has the model's name only in its vectors.
 		return r.Scan(storage.Prefix(connectedPrefix(tenantID)), func(_ string, raw []byte) bool {
 			current = modelOf(raw[min(updatedBytes, len(raw)):])
 			return false

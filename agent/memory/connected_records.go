@@ -15,7 +15,7 @@ import (
 type embedArgs struct {
 	TenantID string     `json:"tenant_id"`
 	Items    []embedded `json:"items"`
-	// Generation is that of the tenant's vectorState when the model was called. Earlier releases send none.
+	// Generation is that of the tenant's vectorState when the model was called.
 	Generation *int64 `json:"generation,omitempty"`
 	// Probe is sent with the first vectors of a model.
 	Probe *probe `json:"probe,omitempty"`
@@ -154,8 +154,8 @@ func deleteConnected(tx storage.Tx, p place) error {
 	return setSearchData(tx, p.tenantID, connectedKey(p), connectedBytesKey(p.tenantID), connectedShare, nil)
 }
 
-// keepModel records the model of a vector that is about to be deleted, unless one is recorded. A vector
-// of an earlier release may be the last that says which model the tenant has.
+// keepModel records the model of a vector that is about to be deleted, unless one is recorded. An old
+// vector may be the last that says which model the tenant has.
 func keepModel(tx storage.Tx, p place) error {
 	vector, err := tx.Get(connectedKey(p))
 	if err != nil || len(vector) <= updatedBytes {

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Earlier releases stored no probe, refused long texts, and stored vectors of zeros. This file deals
-// with what they have left.
+// An old store has no probe, and may have refusals of long texts and vectors of zeros. This file deals
+// with them.
 
 // reviewPage is how many vectors are read from one snapshot, and deleted by one command at most.
 const reviewPage = 1024
@@ -89,7 +88,7 @@ func (x *indexing) readOldSamples(ctx context.Context, tenantID, model string) (
 }
 
 // review deletes a tenant's refusals and unusable vectors, so that their values are tried once more.
-// It does nothing after it has finished once in a cluster without members of earlier releases.
+// It does nothing after it has finished once.
 func (x *indexing) review(ctx context.Context, tenantID string) error {
 	for from := connectedPrefix(tenantID); ; {
 		a, next, err := x.readReviewPage(ctx, tenantID, from)
@@ -141,7 +140,7 @@ func (x *indexing) readReviewPage(ctx context.Context, tenantID, from string) (a
 			return true
 		})
 
-		a.Last = next == "" && feature.ReviewedVectors.Enabled(r)
+		a.Last = next == ""
 		return err
 	})
 

@@ -10,14 +10,14 @@ import (
 
 // vectorState is what is known about all of a tenant's vectors of connected models.
 type vectorState struct {
-	// Probe is of the model that has computed the vectors. Earlier releases have stored none.
+	// Probe is of the model that has computed the vectors. Old vectors have none.
 	Probe probe `json:"probe,omitzero"`
 	// Generation counts how often the vectors were discarded.
 	Generation int64 `json:"generation,omitempty"`
 	// DiscardedAt is when that last happened, and PutAt when their backend had been put then.
 	DiscardedAt time.Time `json:"discarded_at,omitzero"`
 	PutAt       time.Time `json:"put_at,omitzero"`
-	// Reviewed means that none of the refusals and unusable vectors of earlier releases are left.
+	// Reviewed means that none of the old refusals and unusable vectors are left.
 	Reviewed bool `json:"reviewed,omitempty"`
 }
 

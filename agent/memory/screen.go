@@ -63,7 +63,7 @@ type embeddable struct {
 	cut bool
 }
 
-// readEmbeddable reads the screening of a value. A leader of an earlier release leaves the screening
+// readEmbeddable reads the screening of a value. An old value may still have the screening
 // of the version before, which doesn't count.
 func readEmbeddable(r storage.Reader, p place, rec *record) (embeddable, error) {
 	v := embeddable{place: p, updated: rec.updated}

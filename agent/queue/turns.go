@@ -16,7 +16,7 @@ import (
 // exchange their places, so a tenant's share doesn't depend on the number of its parties.
 //
 // A place and its turn have each other's key as their value. A requeued item has no turn, and nor has
-// one from before store version 19: it is served at its place.
+// an old one: it is served at its place.
 const (
 	turnKeys  = "queue/turn/"  // queue/turn/{region}/{rank}/{tenant}/{round}/{tag}/{run}/{party}
 	partyKeys = "queue/party/" // queue/party/{region}/{rank}/{tenant}/{party}: a backlog

@@ -112,17 +112,6 @@ func TestCache_Match_lines(t *testing.T) {
 	}
 }
 
-// Earlier releases refuse exactly the rules that Unanchored reports.
-func TestUnanchored(t *testing.T) {
-	for keywords, want := range map[string]bool{
-		forbidding(`^a$`): false, forbidding(`a`): true, `"type":"string","pattern":"^a"`: true, upTo50: false,
-	} {
-		if got := rule.Unanchored(json.RawMessage(about(keywords))); got != want {
-			t.Errorf("%s: got %t, want %t", keywords, got, want)
-		}
-	}
-}
-
 // A Unicode class is short only by its name. Written out, a few of them exceed the checker's limit.
 func TestCache_Match_linesWithUnicodeClasses(t *testing.T) {
 	stored := about(forbidding(`^.*` + strings.Repeat(`\pL[\p{Lu}.$]`, 20) + `.*$`))

@@ -48,12 +48,6 @@ func CompileFilter(field string, raw json.RawMessage) (*Rule, error) {
 	return compile(filter, field, raw)
 }
 
-// Unanchored reports whether a valid rule has a pattern without anchors, which needs feature.UnanchoredPatterns.
-func Unanchored(raw json.RawMessage) bool {
-	var n names
-	return n.checkCondition(raw, scope{kind: "object", loose: true}) == nil && n.unanchored
-}
-
 func compile(p purpose, field string, raw json.RawMessage) (*Rule, error) {
 	stored, err := json.Marshal(raw)
 	if err != nil || !strictjson.Valid(stored) {

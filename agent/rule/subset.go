@@ -49,8 +49,6 @@ func (s scope) member(name string) scope {
 type names struct {
 	paths     [][]string
 	forbidden []string // by "not"
-	// unanchored says that a pattern lacks an anchor.
-	unanchored bool
 }
 
 func parse(raw json.RawMessage, in scope) (schema, error) {
@@ -154,7 +152,7 @@ func (n *names) checkKeyword(keyword string, value json.RawMessage, in scope) er
 	case "not":
 		return n.checkNegation(value, in)
 	case "pattern":
-		return n.checkPattern(value, in)
+		return checkPattern(value, in)
 	case "enum":
 		if string(value) == "[]" {
 			return fmt.Errorf("%s must have at least one value", in.at)
@@ -232,7 +230,7 @@ func (n *names) checkNegation(raw json.RawMessage, in scope) error {
 		"only const, enum or pattern", in.at)
 }
 
-func (n *names) checkPattern(raw json.RawMessage, in scope) error {
+func checkPattern(raw json.RawMessage, in scope) error {
 	var source string
 	_ = json.Unmarshal(raw, &source)
 
@@ -247,7 +245,6 @@ func (n *names) checkPattern(raw json.RawMessage, in scope) error {
 	if !in.loose {
 		return fmt.Errorf("%s must begin with ^ and end with $ in each alternative, as in ^(a|b)$", in.at)
 	}
-	n.unanchored = true
 	return nil
 }
 

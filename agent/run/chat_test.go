@@ -10,9 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/chat"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -142,23 +140,5 @@ func TestCreate_ClientTools_Invalid(t *testing.T) {
 		if !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] != field {
 			t.Errorf("%s: %v", field, err)
 		}
-	}
-}
-
-// TestChat_BeforeUpgrade: a member of an earlier release would execute the run without the client's
-// tools, and never cancel it.
-func TestChat_BeforeUpgrade(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{})
-	downgrade := storage.Define(w.reg, "test.version", func(tx storage.Tx, _ int) (int, error) {
-		tx.Set(feature.VersionKey, []byte("7"))
-		return 0, nil
-	})
-	if _, _, err := downgrade.Do(t.Context(), w.store, "", 0); err != nil {
-		t.Fatal(err)
-	}
-	_, _, _, err := w.runs.Create(t.Context(), actor(tenantID), agentID, chatRequest(t, oneQuestion+`,"tools":[{"name":"f"}]`), meta)
-	_, other := w.runs.OpenChat(t.Context(), actor(tenantID), agentID, text("hello"), meta, chat.Call{})
-	if !fault.Is(err, fault.UnsupportedCapability) || !fault.Is(other, fault.UnsupportedCapability) {
-		t.Errorf("a create gets %v, and a call %v", err, other)
 	}
 }

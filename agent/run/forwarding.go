@@ -225,7 +225,7 @@ type Failover struct {
 	Earlier int `json:"earlier,omitempty"`
 	// Obstacle is set once something has happened that must not happen twice.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
-	// Restrictions are those of the first run. Earlier releases don't store them, and a replacement
+	// Restrictions are those of the first run. Old records lack them, and a replacement
 	// then goes only to targets that the lost run had.
 	Restrictions *Restrictions `json:"restrictions,omitempty"`
 	// Excluded has the keys of the targets that earlier runs have lost, or that refused them for good.

@@ -151,7 +151,7 @@ func TaskOf(input []model.Message) int {
 // SetDefaults fills in what follows from the rest.
 func (in *Input) SetDefaults() {
 	in.Type = cmp.Or(in.Type, TextInput)
-	if len(in.Messages) == 0 { // generated clients send an empty list, which earlier releases refuse
+	if len(in.Messages) == 0 { // generated clients send an empty list, which a peer may refuse
 		in.Messages = nil
 	}
 	in.Tools = withoutNullSchemas(in.Tools)

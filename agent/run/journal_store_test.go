@@ -3,35 +3,31 @@ package run_test
 import (
 	"bytes"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// TestJournal_Upgrade checks that a run that began before store version 8 goes on in packs, and that
+// TestJournal_BothLayouts checks that a run whose events have a key each goes on in packs, and that
 // retries, workers, receivers and the export read both layouts as one journal.
-func TestJournal_Upgrade(t *testing.T) {
+func TestJournal_BothLayouts(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
-	setVersion := storage.Define(w.reg, "test.version", func(tx storage.Tx, version int64) (int, error) {
-		tx.Set(feature.VersionKey, strconv.AppendInt(nil, version, 10))
-		return 0, nil
-	})
 	l := w.mustLease(t, text("hello"))
 	var ids []string
 	after := uint64(1)
-	for _, version := range []feature.Feature{feature.PackedJournals - 1, feature.PackedJournals} {
-		if _, _, err := setVersion.Do(t.Context(), w.store, "", int64(version)); err != nil {
-			t.Fatal(err)
-		}
+	for _, packed := range []bool{false, true} {
 		events := []event.Draft{started(), draft(event.StepStarted, `{}`), draft(event.StepCompleted, `{}`)}
+		if !packed { // a single event is stored as an envelope, and the append below is then a retry
+			for i, one := range events {
+				w.mustAppend(t, l, after+uint64(i), one)
+			}
+		}
 		last := w.mustAppend(t, l, after, events...)
 		if again := w.mustAppend(t, l, after, events...); again != last {
-			t.Errorf("version %d: a retry ends at %d instead of %d", version, again, last)
+			t.Errorf("packed %t: a retry ends at %d instead of %d", packed, again, last)
 		}
 		after, ids = last, append(ids, events[0].ID, events[1].ID, events[2].ID)
 	}

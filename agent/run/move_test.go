@@ -9,8 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
-	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -35,14 +33,9 @@ func (w *world) wantCanMove(t *testing.T, l run.Lease, want bool, when string) {
 	}
 }
 
-// TestCanMove checks that a run stays without another member, and while a leader of Preview 7 may have to
-// read its state.
+// TestCanMove checks that a run stays without another member.
 func TestCanMove(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
-	setVersion := storage.Define(w.reg, "test.version", func(tx storage.Tx, version string) (struct{}, error) {
-		tx.Set(feature.VersionKey, []byte(version))
-		return struct{}{}, nil
-	})
 
 	l, _ := w.mustCallTool(t, text("hi"))
 	w.wantCanMove(t, l, false, "alone")
@@ -50,11 +43,6 @@ func TestCanMove(t *testing.T) {
 	w.wantCanMove(t, l, false, "beside a drained member")
 	w.mustSession(t, "stk_other", 1)
 	w.wantCanMove(t, l, true, "beside another member")
-
-	if _, _, err := setVersion.Do(t.Context(), w.store, "", "20"); err != nil {
-		t.Fatal(err)
-	}
-	w.wantCanMove(t, l, false, "at store version 20")
 }
 
 // TestMove_UnsentOnce checks that only one worker learns that a call is unsent. Otherwise the loss of

@@ -115,7 +115,7 @@ func (s *Service) accept(ctx context.Context, v *stored, e *trigger.Event, meta 
 	if err != nil {
 		return result, err
 	}
-	agentID, req, err := s.runRequest(ctx, by.Auth, v, e)
+	agentID, req, err := v.runRequest(by.Auth, e)
 	if err != nil {
 		return result, err
 	}

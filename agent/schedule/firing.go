@@ -12,7 +12,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
@@ -143,7 +142,7 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 	if wait, err := s.before(ctx, by, v, at, a); wait || err != nil {
 		return err
 	}
-	agentID, req, err := s.runRequest(ctx, by.Auth, v, nil)
+	agentID, req, err := v.runRequest(by.Auth, nil)
 	if fault.Is(err, fault.InvalidRequest) {
 		a.skip(at, fault.Of(err).Message)
 		return nil
@@ -182,9 +181,7 @@ func (s *Service) owner(ctx context.Context, v *stored) (tenancy.Actor, error) {
 
 // runRequest returns the request for one run of v. e is the run's event, or nil. A trigger's
 // conversations are private to the run's creator, so that nobody else can steer or delay its events.
-func (s *Service) runRequest(
-	ctx context.Context, creator *tenancy.Auth, v *stored, e *trigger.Event,
-) (agentID string, req run.Request, err error) {
+func (v *stored) runRequest(creator *tenancy.Auth, e *trigger.Event) (agentID string, req run.Request, err error) {
 	agentID, req, err = v.Request()
 	if err == nil && e != nil {
 		err = e.AddTo(&req, v.ID, v.Event)
@@ -192,25 +189,7 @@ func (s *Service) runRequest(
 	if v.Event != nil && req.Conversation != nil {
 		req.Conversation.ID = query.PrivateConversation(creator, req.Conversation.ID)
 	}
-	if err == nil {
-		err = s.omitUnsupportedLimits(ctx, &req.Options)
-	}
 	return agentID, req, err
-}
-
-// omitUnsupportedLimits removes the limits from a stored request until the store's version supports
-// them. Put refuses them until then, so an earlier release has stored them, and has ignored them.
-func (s *Service) omitUnsupportedLimits(ctx context.Context, o *run.RunOptions) error {
-	if o.MaxCostUSD == nil && o.MaxTokens == nil && o.MaxHops == nil {
-		return nil
-	}
-	return s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		err := cmp.Or(feature.RunLimits.Require(r), feature.Subcontracting.Require(r))
-		if fault.Is(err, fault.UnsupportedCapability) {
-			o.MaxCostUSD, o.MaxTokens, o.MaxHops, err = nil, nil, nil, nil
-		}
-		return err
-	})
 }
 
 // before does what the schedule says about its last run, if that has not ended. It reports whether the new one has to wait, or is left out.

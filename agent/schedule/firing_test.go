@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
@@ -34,9 +33,7 @@ type runs struct {
 	replaced bool
 	allowed  error
 	options  []run.RunOptions // of each create
-	// setVersion sets the store's version.
-	setVersion func(version string)
-	service    *schedule.Service
+	service  *schedule.Service
 }
 
 func (r *runs) Create(_ context.Context, _ tenancy.Actor, _ string, req run.Request, _ run.Meta) (*run.Run, bool, uint64, error) {
@@ -106,15 +103,7 @@ func begin(t *testing.T, r *runs, v schedule.Schedule) (get func() *schedule.Sch
 	}
 	reg := storage.NewRegistry()
 	tenants, commands := tenancy.Define(reg), schedule.Define(reg)
-	set := storage.Define(reg, "test.version", func(tx storage.Tx, version string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(version))
-		return none, nil
-	})
 	store := mem.New(mem.Options{Registry: reg})
-	r.setVersion = func(version string) {
-		_, _, err := set.Do(t.Context(), store, "", version)
-		must(err)
-	}
 	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
 	s := schedule.New(schedule.Options{Store: store, Commands: commands, Runs: r, Queries: r, Principals: r})
 	r.service = s
@@ -174,22 +163,17 @@ func TestSchedule_OverlapWithReplacement(t *testing.T) {
 	})
 }
 
-// Limits that an earlier release has stored and ignored apply once the upgrade is final. Before that, a
-// request with them would be refused.
-func TestSchedule_LimitsDuringUpgrade(t *testing.T) {
+// The limits of the stored request apply to its runs.
+func TestSchedule_Limits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := new(runs)
 		begin(t, r, schedule.Schedule{RunRequest: json.RawMessage(
 			`{"agent_id":"agt_a","input":{"text":"x"},"run_options":{"max_cost_usd":1,"max_tokens":9,"max_hops":2}}`,
 		)})
-		for i, version := range []string{"5", "6"} {
-			r.setVersion(version)
-			time.Sleep(time.Hour)
-			synctest.Wait()
-			o, want := r.options[i], version == "6"
-			if (o.MaxCostUSD != nil) != want || (o.MaxTokens != nil) != want || (o.MaxHops != nil) != want {
-				t.Errorf("with store version %s, the options are %+v", version, o)
-			}
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if o := r.options[0]; o.MaxCostUSD == nil || o.MaxTokens == nil || o.MaxHops == nil {
+			t.Errorf("got the options %+v, want all three limits", o)
 		}
 	})
 }

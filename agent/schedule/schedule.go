@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/tenancy"
@@ -146,17 +145,6 @@ func (s *Schedule) normalize() (*line, error) {
 	return nil, err
 }
 
-// features returns what all members of the cluster must support before s is stored.
-func (s *Schedule) features() []feature.Feature {
-	if s.Event != nil {
-		return s.Event.Features()
-	}
-	if _, isNickname := nickname(s.Cron); isNickname {
-		return []feature.Feature{feature.CronNicknames}
-	}
-	return []feature.Feature{feature.Schedules}
-}
-
 // checkScopes returns fault.Forbidden if auth lacks a scope that the schedule's overlap or event needs.
 func (s *Schedule) checkScopes(auth *tenancy.Auth) error {
 	if s.Overlap != cancel || auth.Has(tenancy.RunsCancel) {
@@ -169,7 +157,7 @@ func (s *Schedule) checkScopes(auth *tenancy.Auth) error {
 // show fills in what isn't stored in s. key is the policy context of the rights with which s is stored.
 func (s *Schedule) show(now time.Time, key tenancy.PolicyContext) {
 	s.showPolicy(key)
-	s.PausedBecause = pauseReason(s.PausedBecause) // an earlier release may have stored it
+	s.PausedBecause = pauseReason(s.PausedBecause) // an old record may have it unfiltered
 	s.NextAt = []time.Time{}
 	l, err := parse(s.Cron, s.Timezone)
 	if err != nil || s.Status != Active {

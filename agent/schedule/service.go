@@ -3,7 +3,6 @@ package schedule
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -160,9 +159,6 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 	if err != nil {
 		return nil, err
 	}
-	if err := slices.Max(v.features()).Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return nil, err
-	}
 	if by.Auth, err = s.inheritPolicy(ctx, *by.Auth, v); err != nil {
 		return nil, err
 	}
@@ -263,7 +259,7 @@ func (s *Service) TriggerWithEvent(
 		}
 	}
 
-	agentID, req, err := s.runRequest(ctx, by.Auth, v, e)
+	agentID, req, err := v.runRequest(by.Auth, e)
 	if err == nil {
 		meta.Constraints, err = req.Detach(&v.Auth)
 	}

@@ -26,10 +26,6 @@ type A2A struct {
 	Client Doer
 	// OAuth returns the client for a tool whose config has oauth. It is required for such tools.
 	OAuth func(*agent.Tool) (Doer, error)
-	// Usable, if set, returns why the cluster can't store such tools yet, or nil.
-	Usable func() error
-	// ResourcesUsable, if set, returns why the cluster can't store a resource with a context yet, or nil.
-	ResourcesUsable func() error
 	// Screen, if set, returns why the tenant's policy doesn't let an agent's run send text, or nil.
 	Screen func(ctx context.Context, tenantID, agentID, text string) error
 	// Files, if set, lets messages and results have files. ScreenFile, if set, is like Screen for those.
@@ -159,11 +155,9 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 	} else if err != nil {
 		return nil, err
 	}
-	send := func() (_ *a2a.Task, err error) {
+	send := func() (*a2a.Task, error) {
 		if m.ContextID == "" && in.Answer == nil {
-			if c.state.Resource, err = k.newResource(in); err != nil {
-				return nil, unsent(err)
-			}
+			c.state.Resource = newResource(in)
 		}
 		m.Metadata = metadataOf(in, c.state.Resource)
 

@@ -85,10 +85,8 @@ func (k *A2A) Check(t *agent.Tool) error {
 	case c.TimeoutMS < 0 || c.TimeoutMS > MaxTimeout.Milliseconds():
 		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", MaxTimeout.Milliseconds())
 	}
-	if _, err := k.configured(t); err != nil || k.Usable == nil {
-		return err
-	}
-	return k.Usable()
+	_, err := k.configured(t)
+	return err
 }
 
 // options returns how the agent that t stands for is reached.

@@ -99,7 +99,7 @@ func transcript(earlier []model.Message) string {
 
 // saveFiles stores the files that a result has inline, and adds their ids to it.
 func (c *a2aCall) saveFiles(ctx context.Context, result *a2a.Content) error {
-	if c.files == nil || c.state.RunID == "" { // an earlier release has sent the message
+	if c.files == nil || c.state.RunID == "" { // the state of an old call lacks it
 		return nil
 	}
 	saved := 0

@@ -8,7 +8,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/internal/caller"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 
@@ -32,19 +31,9 @@ func metadataOf(in *Invocation, resource string) map[string]json.RawMessage {
 
 // newResource returns the owner of what an agent remembers outside of the context that a call begins.
 // No other buyer has the same. It is "" if the call is not for a buyer, or the memory is shared.
-func (k *A2A) newResource(in *Invocation) (string, error) {
+func newResource(in *Invocation) string {
 	if in.User.Origin == "" || A2AConfigOf(in.Tool).ShareMemory {
-		return "", nil
-	}
-
-	if k.ResourcesUsable != nil {
-		// A member of an earlier release would continue the context without it, which Mastra refuses.
-		err := k.ResourcesUsable()
-		if fault.Is(err, fault.UnsupportedCapability) {
-			return "", nil
-		} else if err != nil {
-			return "", err
-		}
+		return ""
 	}
 
 	owner := []string{in.Auth.TenantID, in.User.PartnerNamespace()}
@@ -55,5 +44,5 @@ func (k *A2A) newResource(in *Invocation) (string, error) {
 	}
 
 	sum := sha256.Sum256([]byte(strings.Join(owner, "\x00")))
-	return hex.EncodeToString(sum[:16]), nil
+	return hex.EncodeToString(sum[:16])
 }

@@ -26,8 +26,6 @@ type AgentConfig struct {
 
 // Agents is the kind of tools that are agents. A call creates a run of the agent, whose end is the call's outcome; so nobody invokes such a tool.
 type Agents struct {
-	// OptionsUsable, if set, returns an error while a member of the cluster would ignore a config's members other than agent_id.
-	OptionsUsable func() error
 	// CheckSchema, if set, rejects schemas that answers can't be checked against.
 	CheckSchema func(schema json.RawMessage) error
 }
@@ -54,11 +52,8 @@ func (k Agents) Check(t *agent.Tool) error {
 		return fault.Invalid("tool.config.organization",
 			"config.organization must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
-	schema, err := agent.OutputSchema("tool.config.output_schema", config.OutputSchema, k.CheckSchema)
-	if err != nil || k.OptionsUsable == nil || !config.Files && !config.History && config.Organization == "" && schema == nil {
-		return err
-	}
-	return k.OptionsUsable()
+	_, err := agent.OutputSchema("tool.config.output_schema", config.OutputSchema, k.CheckSchema)
+	return err
 }
 
 // Repeatable implements Kind.

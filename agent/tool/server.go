@@ -58,14 +58,9 @@ type ServerOptions struct {
 	Personal func(ctx context.Context, t *agent.Tool, owner string) (client Doer, login string, err error)
 	// CheckPersonal, if set, returns why a run must not use its principal's logins, or nil.
 	CheckPersonal func(ctx context.Context, tenantID, runID string) error
-	// Usable returns why the cluster can't store servers yet, or nil.
-	Usable func() error
-	// Waits returns why runs can't wait yet for a person to answer a server's question, or nil.
-	Waits func() error
 	// Runs, if set, returns the store in which sessions outlast this process and images are kept. It
-	// also tells when a session's run has ended. Durable returns why sessions can't be stored yet, or nil.
-	Runs    func() ServerRuns
-	Durable func() error
+	// also tells when a session's run has ended.
+	Runs func() ServerRuns
 	// Reported returns the tools of the server behind a tenant's queue, as a worker has reported them.
 	Reported func(ctx context.Context, tenantID, queue string) ([]mcp.Tool, error)
 	// Version is that of this program, for the servers.
@@ -83,15 +78,6 @@ var _ Kind = (*Server)(nil)
 
 // NewServer returns the kind mcp.
 func NewServer(o ServerOptions) *Server {
-	if o.Usable == nil {
-		o.Usable = func() error { return nil }
-	}
-	if o.Waits == nil {
-		o.Waits = func() error { return nil }
-	}
-	if o.Durable == nil {
-		o.Durable = func() error { return nil }
-	}
 	pool := mcp.NewPool(maxSessions)
 	return &Server{o: o, sessions: pool, sweeper: &sweeper{pool: pool, runs: o.Runs}}
 }
@@ -101,13 +87,13 @@ func (k *Server) Close() { k.sweeper.close() }
 
 // options returns how the server that t is, or that offers t, is reached.
 func (k *Server) options(t *agent.Tool, c *ServerConfig) (mcp.Options, error) {
-	if err := checkRequest(c.URL, c.Headers); err != nil { // a release may have stored them unchecked
+	if err := checkRequest(c.URL, c.Headers); err != nil { // an old tool may have them unchecked
 		return mcp.Options{}, err
 	}
 	client, err := k.client(t, c)
 	return mcp.Options{
 		URL: c.URL, Client: client, Headers: c.Headers, Version: k.o.Version,
-		Questions: k.o.Waits() == nil, HeldQuestions: k.o.Durable() == nil,
+		Questions: true, HeldQuestions: true,
 	}, err
 }
 
@@ -129,7 +115,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 	if err != nil {
 		return nil, unsent(err)
 	}
-	o.Questions = o.Questions && !in.NoQuestions
+	o.Questions = !in.NoQuestions
 
 	target := targetOf(config.ServerConfig)
 	if config.personal() {
@@ -151,16 +137,11 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 		}
 		return session.Call(ctx, config.Name, in.Input)
 	})
-	if _, asks := errors.AsType[*mcp.Question](err); asks {
-		if why := k.o.Waits(); why != nil {
-			err = why
-		}
-	}
 	if errors.Is(err, mcp.ErrUnsent) && in.Answer == nil { // a call that has asked something has begun
 		err = unsent(err)
 	}
 	if in.Attachments != nil && k.o.Runs != nil {
-		in.Attachments.SessionLost = in.Attachments.SessionLost || lost && k.o.Durable() == nil // in any attempt
+		in.Attachments.SessionLost = in.Attachments.SessionLost || lost // in any attempt
 		in.Attachments.Images = k.o.Runs().SaveToolImages(ctx, tenancy.Actor{Auth: in.Auth}, in.RunID, result.Images)
 	}
 	return result.Output, err
@@ -175,10 +156,7 @@ func (k *Server) Check(t *agent.Tool) error {
 	if err := strictjson.Decode(t.Config, &config); err != nil {
 		return strictjson.Within("tool.config", err)
 	}
-	if err := config.Check(); err != nil {
-		return err
-	}
-	return k.o.Usable()
+	return config.Check()
 }
 
 // Check validates all but the OAuth settings. Its errors name the field.

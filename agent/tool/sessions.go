@@ -48,7 +48,7 @@ func (k *Server) source(in *Invocation, target string, o mcp.Options) (mcp.Key, 
 	tenantID, toolID := in.Auth.TenantID, in.Tool.Server
 	key := mcp.Key{TenantID: tenantID, RunID: in.RunID, Server: toolID + "/" + target}
 	source := mcp.Source{Connect: func(ctx context.Context) (*mcp.Session, error) { return mcp.Connect(ctx, o) }}
-	if k.o.Runs == nil || k.o.Durable() != nil {
+	if k.o.Runs == nil {
 		return key, source
 	}
 	source.Resume = func(state mcp.State) *mcp.Session { return mcp.Resume(o, state) }

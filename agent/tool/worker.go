@@ -26,10 +26,7 @@ type WorkerConfig struct {
 }
 
 // Worker is the kind of tools that workers serve. Its calls wait for their outcomes, so nobody invokes it.
-type Worker struct {
-	// Usable returns why the cluster can't let calls wait yet, or nil.
-	Usable func() error
-}
+type Worker struct{}
 
 var _ Kind = (*Worker)(nil)
 
@@ -40,7 +37,7 @@ func (*Worker) Invoke(context.Context, *Invocation) (json.RawMessage, error) {
 }
 
 // Check implements Kind.
-func (w *Worker) Check(t *agent.Tool) error {
+func (*Worker) Check(t *agent.Tool) error {
 	var c WorkerConfig
 	err := strictjson.Decode(t.Config, &c)
 	switch {
@@ -52,7 +49,7 @@ func (w *Worker) Check(t *agent.Tool) error {
 	case c.TimeoutMS < 0 || c.TimeoutMS > maxWorkerTimeout.Milliseconds():
 		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", maxWorkerTimeout.Milliseconds())
 	}
-	return w.Usable()
+	return nil
 }
 
 // Repeatable implements Kind.

@@ -13,11 +13,9 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/mcp/oauth"
 	"github.com/nexixai/agentos/internal/signin"
 	"github.com/nexixai/agentos/internal/strictjson"
-	"github.com/nexixai/agentos/storage"
 )
 
 // The grants by which a node gets tokens.
@@ -139,7 +137,7 @@ func (c *serverConfig) validate(kind string) error {
 }
 
 // Prepare validates the OAuth config of a tool that is being put, if it has one, and seals its secrets.
-func (s *Service) Prepare(ctx context.Context, t *agent.Tool) error {
+func (s *Service) Prepare(_ context.Context, t *agent.Tool) error {
 	c := configOf(t)
 	if c == nil {
 		return nil
@@ -148,17 +146,6 @@ func (s *Service) Prepare(ctx context.Context, t *agent.Tool) error {
 		c.OAuth.TokenURL = "" // a login discovers it
 	}
 	if err := c.validate(t.Kind); err != nil {
-		return err
-	}
-	needed := feature.ToolOAuth
-	if c.personal() {
-		needed = feature.PersonalLogins
-	} else if c.OAuth.Prompt != "" {
-		needed = feature.IssuerOptions
-	} else if c.OAuth.TokenURL != "" {
-		needed = feature.RESTTools
-	}
-	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return err
 	}
 	server, err := s.server(t, c)

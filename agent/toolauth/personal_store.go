@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -88,9 +87,6 @@ func readLogin(r storage.Reader, ch personalChange) (key string, found personalR
 }
 
 func (c *Commands) evalPersonalLogin(tx storage.Tx, ch personalChange) (none struct{}, err error) {
-	if err := feature.PersonalLogins.Require(tx); err != nil {
-		return none, err
-	}
 	if err := c.checkBinding(tx, ch.change); err != nil {
 		return none, err
 	}

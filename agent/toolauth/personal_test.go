@@ -325,8 +325,4 @@ func TestPersonal_DrillKeepsRefreshTokens(t *testing.T) {
 func TestPersonal_Config(t *testing.T) {
 	w := newWorld(t)
 	w.refused(w.putConfig(`{"queue":"office","oauth":`+personal+`}`), "OAuth requires config.url")
-
-	_, _, err := w.addMember.Do(t.Context(), w.store, "", `{"stack_id":"stk_a","store_version":18}`)
-	w.must(err)
-	w.refused(w.put(personal), "requires store version 19")
 }

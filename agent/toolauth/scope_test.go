@@ -57,7 +57,4 @@ func TestPrompt(t *testing.T) {
 	w.refused(w.put(`{"prompt":"consent",`+byMachine[1:]), "prompt must not")
 	w.must(w.put(`{"prompt":"consent"}`))
 	w.must(w.call()) // the login is kept
-	_, _, err := w.addMember.Do(t.Context(), w.store, "cmd_member", `{"stack_id":"stk_a","store_version":16}`)
-	w.must(err)
-	w.refused(w.put(`{"prompt":"consent"}`), "store version 17")
 }

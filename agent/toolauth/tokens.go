@@ -200,7 +200,7 @@ func (s *server) grant(ctx context.Context, t *tokens) (oauth.Token, error) {
 		t.Client.Credentials = credentials // a secret can be replaced without a new login
 	}
 	if s.interactive() {
-		if t.Client.LoginScope == "" { // an older release has stored the tokens
+		if t.Client.LoginScope == "" { // old tokens lack it
 			t.Client.LoginScope = strings.Join(t.Scopes, " ")
 		}
 		return t.Client.Refresh(ctx, s.guarded(), t.Refresh)

@@ -180,14 +180,6 @@ func TestTokens_FollowTheTool(t *testing.T) {
 	}
 }
 
-// A member of an earlier release would ignore the config, and show its secret.
-func TestConfig_NeedsStoreVersion(t *testing.T) {
-	w := newWorld(t)
-	_, _, err := w.addMember.Do(t.Context(), w.store, "", `{"stack_id":"stk_a","store_version":6}`)
-	w.must(err)
-	w.refused(w.put(byMachine), "requires store version 7")
-}
-
 func TestConfig(t *testing.T) {
 	w := newWorld(t)
 	for oauth, want := range map[string]string{

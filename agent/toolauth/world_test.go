@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
@@ -73,8 +72,6 @@ type world struct {
 	catalog *agent.Catalog
 	admin   tenancy.Actor
 	options toolauth.Options
-	// addMember stores the record of a member of the cluster.
-	addMember storage.Call[string, struct{}]
 }
 
 func newWorld(t *testing.T) *world {
@@ -86,10 +83,6 @@ func newWorld(t *testing.T) *world {
 	w.Protected = mcpserver.Protect(t, mcpserver.Start(t, mcpserver.Latest, find))
 	tenants, agents := tenancy.Define(w.reg), agent.Define(w.reg)
 	commands := toolauth.Define(w.reg, agents)
-	w.addMember = storage.Define(w.reg, "test.member", func(tx storage.Tx, record string) (struct{}, error) {
-		tx.Set(feature.MemberKeys+"stk_a", []byte(record))
-		return struct{}{}, nil
-	})
 	store := mem.New(mem.Options{Registry: w.reg})
 	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
 	t.Cleanup(toolauth.StartCleanup(store, commands, nil).Close)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -29,8 +28,8 @@ type Commands struct {
 	finish     storage.Call[uint64, struct{}]
 }
 
-// Define registers the commands with reg. The caller must make Request part of the command that gives
-// the cluster feature.SealedTools.
+// Define registers the commands with reg. The caller must make Request part of the migration of a
+// store whose tools are unsealed.
 func Define(reg *storage.Registry, catalog *agent.Commands) *Commands {
 	c := &Commands{tools: catalog.ToolTable()}
 	c.seal = storage.Define(reg, "tool.seal", c.evalSeal)
@@ -52,7 +51,7 @@ func Request(tx storage.Tx) error {
 }
 
 func requestIfUnsealed(tx storage.Tx, _, _ string, t *agent.Tool) error {
-	if t == nil || !agent.NeedsSealing(t) || !feature.SealedTools.Enabled(tx) {
+	if t == nil || !agent.NeedsSealing(t) {
 		return nil
 	}
 	return Request(tx)

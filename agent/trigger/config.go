@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 )
 
 // The values of Config.Verify.
@@ -53,21 +52,6 @@ type Config struct {
 	MaxPerHour int `json:"max_per_hour"`
 	// RetryFailed lets an event without a message id start another run if its run has failed.
 	RetryFailed bool `json:"retry_failed,omitempty"`
-}
-
-// Features returns what all members of the cluster must support before c is stored.
-func (c *Config) Features() []feature.Feature {
-	needed := []feature.Feature{feature.Triggers}
-	if rule.Unanchored(c.When) {
-		needed = append(needed, feature.UnanchoredPatterns)
-	}
-	if c.Verify == HMAC || c.Verify == Stripe {
-		needed = append(needed, feature.SignedEvents)
-	}
-	if c.RetryFailed {
-		needed = append(needed, feature.EventRetries)
-	}
-	return needed
 }
 
 // SendersSecret names the secret if the sender chooses it, so that a generated secret would be of no

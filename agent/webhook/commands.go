@@ -82,7 +82,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putDone, error) {
 		a.Webhook.Sealed = former.Sealed
 	case !fault.Is(err, fault.NotFound):
 		return putDone{}, err
-	default: // an older release leaves the deliveries of a deleted webhook for a while
+	default: // an old store may still have deliveries of a deleted webhook
 		deleteDeliveries(tx, a.TenantID, a.Webhook.ID)
 	}
 	tx.Set(anyKey(a.TenantID), nil)

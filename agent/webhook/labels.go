@@ -9,11 +9,11 @@ import (
 
 // Copies of a run's labels for all webhooks may exceed a command, and the run may be deleted before
 // its deliveries. So large labels are stored once for an event, in a record that has the form of an
-// ended delivery to a webhook with the event's id. In this form, older releases expire it too.
+// ended delivery to a webhook with the event's id. In this form, it expires like one.
 
 const (
 	// maxCopies limits the copies of an event's labels, in bytes. Up to this size each delivery has
-	// its own, which is where older releases look for them.
+	// its own.
 	maxCopies = 64 << 10
 	// recheckLabels is how much longer shared labels are kept if a delivery still needs them.
 	recheckLabels = 24 * time.Hour

@@ -13,7 +13,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -97,7 +96,7 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, w Webhook) (_ *Webh
 }
 
 // Check validates w as Put does, and changes it to the form in which it would be stored.
-func (s *Service) Check(ctx context.Context, by tenancy.Actor, w *Webhook) error {
+func (s *Service) Check(_ context.Context, by tenancy.Actor, w *Webhook) error {
 	w.TenantID = by.Auth.TenantID
 	if err := w.normalize(); err != nil {
 		return err
@@ -106,7 +105,7 @@ func (s *Service) Check(ctx context.Context, by tenancy.Actor, w *Webhook) error
 		return fault.New(fault.Unavailable,
 			"Failed to encrypt the webhook's secret: this node has no seal key. Send the request to another node.").With("service", "seal")
 	}
-	return feature.Webhooks.Check(ctx, s.o.Store, storage.Read{})
+	return nil
 }
 
 // Warnings returns why deliveries to w would be refused.

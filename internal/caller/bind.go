@@ -24,9 +24,6 @@ const (
 // Names returns the bound arguments, sorted.
 func (b Bindings) Names() []string { return slices.Sorted(maps.Keys(b)) }
 
-// UsesOrigin reports whether an argument is bound to the source Origin.
-func (b Bindings) UsesOrigin() bool { return slices.Contains(slices.Collect(maps.Values(b)), Origin) }
-
 // Validate checks the names and the sources.
 func (b Bindings) Validate() error {
 	if len(b) > maxBindings {

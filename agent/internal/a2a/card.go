@@ -123,7 +123,7 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 		return nil, err
 	}
 
-	// Earlier releases pinned cards with the credentials that they quote.
+	// An old pinned card still has the credentials that it quotes.
 	if o.Pinned != nil {
 		if unmasked := w.card(chosen, nil); len(unmasked.Changes(o.Pinned)) == 0 {
 			return unmasked, nil

@@ -12,7 +12,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -87,9 +86,6 @@ func chatPrefix(tenantID, dialogue string) string {
 func (s *Service) OpenChat(
 	ctx context.Context, by tenancy.Actor, agentID string, req run.Request, meta run.Meta, call Call,
 ) (*Attachment, error) {
-	if err := feature.AgentModels.Check(ctx, s.store, storage.Read{}); err != nil {
-		return nil, err
-	}
 	tenantID := by.Auth.TenantID
 	create := func(key string) (*Attachment, error) {
 		meta.Chat = &run.ChatKey{RunID: call.RunID, Key: key, Hash: call.Digest}
@@ -337,7 +333,7 @@ func (s *Service) ResumeChat(ctx context.Context, by tenancy.Actor, agentID, run
 			!ownership.Sees(by.Auth, rec.Auth.Owner()) || !ownership.MayRun(by.Auth, agentID) {
 			return state.ErrNoRun()
 		}
-		return feature.AgentModels.Require(r)
+		return nil
 	})
 	if err != nil {
 		return nil, err

@@ -164,7 +164,7 @@ func (s scope) hasChildren(r storage.Reader, st *state.State) (bool, error) {
 	return false, nil
 }
 
-// clearMemory deletes the private memory that a run can have used. An earlier release doesn't list
+// clearMemory deletes the private memory that a run can have used. An old store doesn't list
 // that memory under its buyer.
 func clearMemory(tx storage.Tx, k state.Keys, buyer tenancy.LocalBuyer) error {
 	raw, err := tx.Get(k.RecordKey())

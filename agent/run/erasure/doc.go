@@ -6,7 +6,7 @@
 // new sweep, and a run that can't be deleted yet holds up no other. Nothing is deleted before what is
 // found only through it: a run outlasts its deliveries, its memory, its children and its replays.
 //
-// A sweep reads all records of a seller, because no index has those of earlier releases, or damaged
+// A sweep reads all records of a seller, because no index has the old ones, or damaged
 // ones. So it serves all erasures at that seller that are due when it begins, and one that comes
 // later waits for the next. An erasure usually takes two sweeps: one that deletes, and the last
 // check, which begins once the tenant's last requests have ended.

@@ -183,7 +183,7 @@ func (s scope) examineRun(r storage.Reader, key string, _ []byte) (found finding
 
 func (s scope) examineDelivery(r storage.Reader, key string, value []byte) (_ finding, _ tenancy.LocalBuyer, err error) {
 	runID, buyer := webhook.DeliveryOwner(value)
-	if buyer.IsZero() && runID != "" { // an earlier release doesn't store it
+	if buyer.IsZero() && runID != "" { // old records lack it
 		_, buyer, err = s.readRun(r, runID)
 	}
 	return finding{Delivery: key}, buyer, err
@@ -203,7 +203,7 @@ func (t *target) searchPartnerMemory() *search {
 	return &search{[]*target{t}, memory.Keys(t.SellerID, namespace), examine}
 }
 
-// auditExaminer finds the memory that an earlier release has written for runs that have expired.
+// auditExaminer finds the unlisted memory of runs that have expired.
 func auditExaminer(targets []*target) examiner {
 	domains := make([][]byte, len(targets))
 	for i, t := range targets {

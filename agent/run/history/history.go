@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -72,7 +71,7 @@ func Resume(r storage.Reader, st *state.State, policy tenancy.PolicyContext, who
 		return History{}, err
 	}
 	h, err := l.load(policy)
-	h.Journaled = feature.ContextReports.Require(r) == nil
+	h.Journaled = true
 	return h, err
 }
 

@@ -113,7 +113,7 @@ func (l *partnerLoader) load(finder *turnFinder) (History, error) {
 	}
 
 	h := l.join()
-	h.Journaled = true // a store that describes turns has that feature
+	h.Journaled = true
 	h.Remembered = remembers
 	h.inputs = inputs
 	return h, nil

@@ -22,7 +22,8 @@ type Window struct {
 	SummaryRestored []model.Restored
 	// Suspects is the index before which files and unanswered messages are replaced by notes.
 	Suspects int
-	// Journaled is set if model calls may record their context in the journal.
+	// Journaled is set for a window that was loaded from the store. Only then do model calls record
+	// their context in the journal.
 	Journaled bool
 	// Remembered is set if the messages are a partner's, with this cluster's steps of earlier turns.
 	Remembered bool

@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
@@ -118,9 +117,6 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if in.RemainingMS <= 0 {
 		return fault.New(fault.Timeout, "The forwarded run was not started, because its deadline has passed.")
 	}
-	if !feature.TimeLimits.Enabled(tx) {
-		in.TimeLimit = run.TimeLimit{}
-	}
 	if err := c.applyRules(tx, in, &options); err != nil {
 		return err
 	}
@@ -158,13 +154,13 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory, Via: in.Via, Brokering: in.Brokering,
 	}
 	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
-	from.FetchesResults = in.Settlement // which came with the same release
+	from.FetchesResults = in.Settlement // every origin with that feature does
 	from.FixedSchema = in.Offer != nil && in.Offer.FixedSchema
 	from.Stream = in.Offer != nil && in.Offer.Stream
 	from.PseudonymKey = in.PseudonymKey
 	from.LimitSources = in.sources
 	from.Onward = in.onward
-	from.RefinedFees = in.RefinedFees && feature.RefinedFees.Enabled(tx)
+	from.RefinedFees = in.RefinedFees
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.Save(tx, st.Keys); err != nil {
 		return err
@@ -187,16 +183,14 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 }
 
 // continueTurns links the run to the earlier turns of the partner's conversation, if it has one.
-func (in *Inbound) continueTurns(tx storage.Tx, st *state.State) (err error) {
-	if in.Turn == nil || !feature.OutsideAgents.Enabled(tx) {
+func (in *Inbound) continueTurns(tx storage.Tx, st *state.State) error {
+	if in.Turn == nil {
 		return nil
 	}
 
-	var input *state.TurnInput
-	if feature.RememberedTurns.Enabled(tx) {
-		if input, err = history.DescribeTurn(in.Create.Record); err != nil {
-			return fault.New(fault.Internal, "Failed to read the record of the forwarded run.").Because(err)
-		}
+	input, err := history.DescribeTurn(in.Create.Record)
+	if err != nil {
+		return fault.New(fault.Internal, "Failed to read the record of the forwarded run.").Because(err)
 	}
 	return st.ContinueTurns(tx, &in.Origin, in.Turn.Earlier, input)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/model"
@@ -50,9 +49,6 @@ const maxUploads = 16
 // takeUploadSlot counts a run whose files are about to be sent against the free slots of its grant,
 // so that a partner reserves no more of the host's file quota than its runs could use.
 func (in *Inbound) takeUploadSlot(tx storage.Tx, d time.Duration) (key string, err error) {
-	if !feature.TargetConsent.Enabled(tx) { // an earlier leader wouldn't release the slot
-		return "", nil
-	}
 	g, err := state.ReadGrant(tx, in.Create.TenantID, &in.Origin)
 	if err != nil {
 		return "", err
@@ -98,17 +94,10 @@ func localFileID(o *run.Origin, runID, theirs string) string {
 // ReceivePiece stores the piece at offset of a file that a run of the origin has announced, and
 // returns how many bytes of the file are there.
 func (s *Service) ReceivePiece(ctx context.Context, o run.Origin, tenantID, runID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error) {
-	if err := s.checkRemoteFiles(ctx); err != nil {
-		return 0, 0, err
+	if s.files == nil {
+		return 0, 0, service.ErrNoFiles()
 	}
 	return s.files.Append(ctx, tenantID, localFileID(&o, runID, fileID), offset, piece)
-}
-
-func (s *Service) checkRemoteFiles(ctx context.Context) error {
-	if s.files == nil {
-		return service.ErrNoFiles()
-	}
-	return feature.RemoteFiles.Check(ctx, s.store, storage.Read{})
 }
 
 // localizeFiles validates the descriptions of an arrival's files, and replaces the sender's ids in
@@ -153,7 +142,10 @@ func (s *Service) localizeFiles(ctx context.Context, a *Arrival) error {
 			}
 		}
 	}
-	return s.checkRemoteFiles(ctx)
+	if s.files == nil {
+		return service.ErrNoFiles()
+	}
+	return nil
 }
 
 // inspectFiles verifies the files that have arrived, and applies this side's policy to what is

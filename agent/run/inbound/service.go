@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
@@ -94,7 +93,7 @@ type Inbound struct {
 	Withheld bool `json:"withheld,omitempty"`
 	// FinalAck says that the origin will report how the run ended there (Commands.Conclude).
 	FinalAck bool `json:"final_ack,omitempty"`
-	// Waiting says that the run may wait for calls here: its origin knows what that means, and all members of this cluster do.
+	// Waiting says that the run may wait for calls here, because its origin knows what that means.
 	Waiting bool `json:"run_waiting,omitempty"`
 	// LiftsCalls says that the origin resolves the questions of the runs below this one, and
 	// MayApprove that its grant has calls:approve.
@@ -113,9 +112,9 @@ type Inbound struct {
 	Receipt *state.ReceivedOffer `json:"receipt,omitempty"`
 	// Settlement says that the origin bills the run under that feature.
 	Settlement bool `json:"settlement,omitempty"`
-	// BuyerFaults says the same of the feature buyer_faults.
+	// BuyerFaults and RefinedFees say that the rules of those features apply. PrepareInbound sets both
+	// for every run with Settlement.
 	BuyerFaults bool `json:"buyer_faults,omitempty"`
-	// RefinedFees says the same of the feature refined_fees.
 	RefinedFees bool `json:"refined_fees,omitempty"`
 	// Hops is how many more organisations the run may cross.
 	Hops int `json:"hops,omitempty"`
@@ -178,15 +177,19 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if err := a.restrictCheck(); err != nil {
 		return nil, err
 	}
-	if err := s.prepareReceipt(ctx, a); err != nil {
+	if err := s.prepareReceipt(a); err != nil {
 		return nil, err
+	}
+	if a.Settlement { // the seller states whether the fee is due, and these rules only waive more
+		a.BuyerFaults = true
+		a.RefinedFees = true
 	}
 	a.Request = partner.Request(&a.Request)
 	a.Meta.Origin = a.Origin.Name()
 	if err := s.localizeFiles(ctx, a); err != nil {
 		return nil, err
 	}
-	if err := s.takeMaxHops(ctx, a); err != nil {
+	if err := a.takeMaxHops(); err != nil {
 		return nil, err
 	}
 	if err := s.bindSource(ctx, a); err != nil {
@@ -195,14 +198,6 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	args, err := s.runs.Prepare(a.By, a.AgentID, &a.Request, a.Meta)
 	if err != nil {
 		return nil, err
-	}
-	if err := s.runs.CheckConversations(ctx, args); err != nil {
-		return nil, err
-	}
-	if a.Waiting {
-		if a.Waiting, err = outbound.RemoteWaitsEnabled(ctx, s.store); err != nil {
-			return nil, err
-		}
 	}
 	if args.Hash, err = a.Request.Hash(); err != nil {
 		return nil, err
@@ -257,9 +252,8 @@ func OriginOf(r storage.Reader, tenantID, runID string) (o run.Origin, ok bool, 
 }
 
 // takeMaxHops turns the max_hops of a peer's request into constraints. It leaves the request, so
-// that the agent's own default applies as well, and so that a retry has the same hash at a node of
-// an earlier release.
-func (s *Service) takeMaxHops(ctx context.Context, a *Arrival) error {
+// that the agent's own default applies as well, and because the stored hashes of requests lack it.
+func (a *Arrival) takeMaxHops() error {
 	asked := a.Request.Options.MaxHops
 	if a.Request.Options.MaxHops = nil; asked == nil && !a.Meta.MultiHopWaiting {
 		return nil
@@ -267,31 +261,21 @@ func (s *Service) takeMaxHops(ctx context.Context, a *Arrival) error {
 	if err := agent.ValidateMaxHops("run_options.max_hops", asked); err != nil {
 		return err
 	}
-	err := feature.Subcontracting.Check(ctx, s.store, storage.Read{})
-	if err != nil && !fault.Is(err, fault.UnsupportedCapability) {
-		return err
-	}
-	a.Meta.MultiHopWaiting = a.Meta.MultiHopWaiting && a.Waiting && err == nil
+	a.Meta.MultiHopWaiting = a.Meta.MultiHopWaiting && a.Waiting
 	if asked != nil {
-		a.Meta.Hops, a.Meta.Subcontracts = new(min(a.Meta.RemainingHops(), *asked)), err == nil
+		a.Meta.Hops = new(min(a.Meta.RemainingHops(), *asked))
+		a.Meta.Subcontracts = true
 	}
 	return nil
 }
 
 // prepareReceipt digests the input of an arrival whose origin wants a receipt.
-func (s *Service) prepareReceipt(ctx context.Context, a *Arrival) error {
+func (s *Service) prepareReceipt(a *Arrival) error {
 	switch {
 	case len(a.Salt) == 0 || a.AgentID == run.CheckAgent:
 		return nil
 	case len(a.Salt) != outbound.SaltBytes:
 		return fault.Invalid("forward.origin.receipt_salt", "receipt_salt must be %d bytes.", outbound.SaltBytes)
-	}
-	needed := feature.Receipts
-	if a.Settlement {
-		needed = feature.Settlement
-	}
-	if err := needed.Check(ctx, s.store, storage.Read{}); err != nil {
-		return err
 	}
 	digest, err := outbound.DigestInput(a.Salt, &a.Request.Input, a.Described)
 	a.Receipt = &state.ReceivedOffer{Salt: a.Salt, ClusterID: s.clusterID, Attempt: a.Attempt, Input: digest}

@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -63,14 +62,11 @@ func (a *Relay) apply(tx storage.Tx, failure *failureArgs) (last uint64, err err
 			return err
 		}
 
-		packed := feature.PackedJournals.Enabled(tx)
-		if packed { // an error below discards them
-			for last, value := range event.Repack(events, a.After) {
-				tx.Set(event.Key(st.TenantID, st.RunID, last), value)
-			}
+		for last, value := range event.Repack(events, a.After) { // an error below discards them
+			tx.Set(event.Key(st.TenantID, st.RunID, last), value)
 		}
 		for _, raw := range events {
-			if err := copyEvent(tx, st, f, raw, packed, failure); err != nil {
+			if err := copyEvent(tx, st, f, raw, true, failure); err != nil {
 				return err
 			}
 		}

@@ -42,7 +42,7 @@ func forwardedEvent(f *run.Forwarding, runID string) *payload.RunForwarded {
 
 // followForward applies a run.forwarded event that an organisation further on has written. It
 // replaces what is known from its hop on, because that organisation may have tried another target
-// before. Earlier releases don't number the hop. f is saved.
+// before. An old record doesn't number the hop. f is saved.
 func followForward(tx storage.Tx, st *state.State, f *run.Forwarding, body []byte) error {
 	var p payload.RunForwarded
 	if json.Unmarshal(body, &p) != nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -208,7 +207,7 @@ func expectNoLine(tx storage.Tx, st *state.State, f *run.Forwarding, arrived boo
 	if err == nil && a.Bought != nil {
 		err = state.ReleaseReservation(tx, a.Bought.Open)
 	}
-	if err != nil || arrived || f.Phase == run.Accepted || !st.Remote.ReceiptOut() || !feature.Settlement.Enabled(tx) {
+	if err != nil || arrived || f.Phase == run.Accepted || !st.Remote.ReceiptOut() {
 		return err
 	}
 	tx.Set(st.MarkerKey(run.AsOrigin), []byte{byte(state.MarkerConcluded | state.MarkerGivenUp)})

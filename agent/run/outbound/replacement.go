@@ -434,7 +434,8 @@ func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forw
 		next.Targets = []run.Target{{Local: true, Organization: s.org, StackID: placed.StackID}}
 	}
 	prepareReceipts(next, s.clusterID)
-	return next, s.agreeToWait(ctx, next, false)
+	agreeToWait(next, false)
+	return next, nil
 }
 
 // remainingTargets returns the forwarding of a replacement: that of the plan, without the targets that were

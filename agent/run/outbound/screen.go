@@ -52,7 +52,7 @@ func NewScreener(o ScreenerOptions) *Screener {
 }
 
 // PlanForwarding returns the forwarding of a new run that has been placed at other organisations.
-func (s *Screener) PlanForwarding(ctx context.Context, c *run.Constraints, asked *run.Placing, placed *run.Placed) (*run.Forwarding, error) {
+func (s *Screener) PlanForwarding(c *run.Constraints, asked *run.Placing, placed *run.Placed) *run.Forwarding {
 	f := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
 	prepareReceipts(f, s.clusterID)
 	if placed.Replace || placed.ReplaceFailed {
@@ -63,7 +63,8 @@ func (s *Screener) PlanForwarding(ctx context.Context, c *run.Constraints, asked
 		}
 	}
 	forwardHops(f, c, asked, placed)
-	return f, s.agreeToWait(ctx, f, c.MultiHopWaiting)
+	agreeToWait(f, c.MultiHopWaiting)
+	return f
 }
 
 // outboundRules are the rulesets that apply to what a run sends to another organisation.

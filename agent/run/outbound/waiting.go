@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 )
@@ -25,16 +24,17 @@ import (
 
 // agreeToWait leaves the runs of f waiting only where both sides support it. One that has come from
 // another organisation waits beyond this one only if every organisation on its path relays waits.
-func (s *Screener) agreeToWait(ctx context.Context, f *run.Forwarding, multiHop bool) error {
+func agreeToWait(f *run.Forwarding, multiHop bool) {
 	if !f.MayWait() {
-		return nil
+		return
 	}
-	yes, err := RemoteWaitsEnabled(ctx, s.store)
 	for i := range f.Targets {
 		t := &f.Targets[i]
-		t.Waiting = t.Waiting && yes && (len(f.Via) == 0 || multiHop && t.MultiHop)
+		relayed := multiHop && t.MultiHop
+		if len(f.Via) > 0 && !relayed {
+			t.Waiting = false
+		}
 	}
-	return err
 }
 
 // remoteWait returns what a run waits for according to its executor.
@@ -310,12 +310,4 @@ func dropRemoteCall(tx storage.Tx, st *state.State, c *state.CallRecord) error {
 	tx.Delete(st.CallKey(c.ID))
 	tx.Delete(c.ListKey(st.TenantID))
 	return nil
-}
-
-// RemoteWaitsEnabled reports whether all members of this cluster know runs that cross organisations and wait.
-func RemoteWaitsEnabled(ctx context.Context, store storage.Store) (yes bool, err error) {
-	if err = feature.RemoteWaiting.Check(ctx, store, storage.Read{}); fault.Is(err, fault.UnsupportedCapability) {
-		return false, nil
-	}
-	return err == nil, err
 }

@@ -79,7 +79,7 @@ func (s *Service) journal(ctx context.Context, tenantID, runID string, last uint
 		j.Sequence = st.Sequence
 		j.PrincipalID = rec.Auth.Principal.ID
 		j.Traceparent, j.ParentSpan, j.Elsewhere = rec.Traceparent, rec.ParentSpan, st.Remote.ToPeer()
-		if j.ParentSpan == "" && st.ParentID != "" { // a run of an earlier release has the span of the call that created it
+		if j.ParentSpan == "" && st.ParentID != "" { // an old run has the span of the call that created it
 			j.ParentSpan = event.SpanOf(rec.Traceparent)
 			j.Traceparent = event.WithSpan(rec.Traceparent, run.Hash(runID)[:16])
 		}

@@ -89,7 +89,7 @@ func (f *Filter) String() string {
 	for _, key := range slices.Sorted(maps.Keys(f.Labels)) {
 		b = append(b, key, f.Labels[key])
 	}
-	if f.UserID != "" || f.ConversationID != "" || f.ParentRunID != "" { // cursors of the first release have none of them
+	if f.UserID != "" || f.ConversationID != "" || f.ParentRunID != "" { // the other cursors stay short
 		b = append(b, "", f.UserID, f.ConversationID, f.ParentRunID)
 	}
 	if !f.From.IsZero() || !f.To.IsZero() {
@@ -212,7 +212,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 				return err
 			}
 			if f.Status != "" && f.Status != run.StatusWaiting && one.Status != f.Status {
-				continue // it has ended, and a node of the first release lists it under its earlier status (unhide)
+				continue // it has ended, and its old entry is under its earlier status (unhide)
 			}
 			if one.Output != nil {
 				size += len(one.Output.Text) + len(one.Output.Artifacts)

@@ -194,8 +194,8 @@ func (r *Reconciler) Overrun(ctx context.Context, keys []string) (leader.Outcome
 	return answer.Outcome, err
 }
 
-// restorePostponed finds the entries that a leader of an earlier release has moved an hour ahead
-// because their runs didn't fit into its command, and has them moved back.
+// restorePostponed finds old entries that were moved an hour ahead because their runs didn't fit into
+// a command, and has them moved back.
 func (r *Reconciler) restorePostponed(ctx context.Context) error {
 	var postponed []string
 	now := time.Now()

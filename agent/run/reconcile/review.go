@@ -209,7 +209,7 @@ type reviewArgs struct {
 	Revoked  bool   `json:"revoked"` // its peering
 	// Restored is set if a restore has broken its link to another organisation.
 	Restored *restoration `json:"restored,omitempty"`
-	// Limit is that of its grant, if a leader of an earlier release has left another one stored.
+	// Limit is that of its grant, if an old store has another one.
 	Limit *int64 `json:"limit,omitempty"`
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -26,15 +25,6 @@ func unfinishedTurn(r storage.Reader, c *state.ConversationRecord, tenantID stri
 		return nil, nil
 	}
 	return st, err
-}
-
-// CheckConversations returns an error if a member of the cluster doesn't support conversations, or
-// messages as input, yet, and the run needs them.
-func (s *Service) CheckConversations(ctx context.Context, a *CreateArgs) error {
-	if a.Conversation == nil && !a.HasMessages {
-		return nil
-	}
-	return feature.Conversations.Check(ctx, s.store, storage.Read{})
 }
 
 // boundOf returns the part of a turn's policy context that binds later turns. Purpose and consent

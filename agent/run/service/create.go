@@ -10,7 +10,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -80,38 +79,10 @@ func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenan
 	}
 	args.setConversation(conversationID, req)
 	args.Continues = continues
-	if err := s.prepareDefinition(ctx, by.Auth, args, &meta); err != nil {
+	if err := args.prepareDefinition(by.Auth, &meta); err != nil {
 		return nil, err
 	}
-	if err := s.CheckConversations(ctx, args); err != nil {
-		return nil, err
-	}
-	if err := s.checkLimits(ctx, req); err != nil {
-		return nil, err
-	}
-	return args, s.executable(ctx, req)
-}
-
-// executable returns an error if r asks for something that a member of the cluster can't do, which would do without: a call that needs an
-// approval would be made without one.
-func (s *Service) executable(ctx context.Context, r *run.Request) error {
-	if r.Options.MaxHops != nil {
-		if err := feature.Subcontracting.Check(ctx, s.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	if r.Input.NeedsChatInput() {
-		if err := feature.AgentModels.Check(ctx, s.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	if r.Tooling.ApproveAll {
-		return feature.ApproveAllTools.Check(ctx, s.store, storage.Read{})
-	}
-	if len(r.Tooling.RequireApproval) == 0 && r.Options.MaxWaitMS == 0 {
-		return nil
-	}
-	return feature.WaitingRuns.Check(ctx, s.store, storage.Read{})
+	return args, nil
 }
 
 // Prepare validates a create request and encodes it for the writer. The run joins no conversation
@@ -253,14 +224,6 @@ func (s *Service) checkInput(ctx context.Context, a *CreateArgs, in *run.Input, 
 
 // runLimits is the feature of organisations that apply max_tokens and max_cost_usd.
 const runLimits = "run_limits"
-
-// checkLimits refuses a request with limits while a member of the cluster would ignore them.
-func (s *Service) checkLimits(ctx context.Context, r *run.Request) error {
-	if state.LimitOf(&r.Options) == state.NoLimit() {
-		return nil
-	}
-	return feature.RunLimits.Check(ctx, s.store, storage.Read{})
-}
 
 // AgentLimit returns the limits in the defaults of a run's agent, whatever the run's own are.
 func (c *Commands) AgentLimit(r storage.Reader, a CreateArgs) (state.Amount, error) {

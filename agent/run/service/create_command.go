@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
@@ -269,7 +267,7 @@ func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (_ run.RunOptions, err
 		return a.Given.Complete(a.Options, agent.RunDefaults{MaxCostUSD: own.MaxCostUSD, MaxTokens: own.MaxTokens}), err
 	}
 	if a.isCheck() {
-		return a.Given.Complete(a.Options, agent.RunDefaults{}), cmp.Or(feature.PeerChecks.Require(r), regional(r, a.PolicyContext.Region, a.Region))
+		return a.Given.Complete(a.Options, agent.RunDefaults{}), regional(r, a.PolicyContext.Region, a.Region)
 	}
 	ag, err := c.admitDefinition(r, a)
 	if err != nil {

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 
@@ -9,13 +8,12 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 // prepareDefinition adds the candidate and the replay in meta, if any, to a prepared run.
-func (s *Service) prepareDefinition(ctx context.Context, by *tenancy.Auth, a *CreateArgs, meta *run.Meta) error {
+func (a *CreateArgs) prepareDefinition(by *tenancy.Auth, meta *run.Meta) error {
 	if a.Candidate = meta.Candidate; meta.Replay != nil {
 		a.ReplayOf = meta.Replay.Of
 	}
@@ -33,7 +31,7 @@ func (s *Service) prepareDefinition(ctx context.Context, by *tenancy.Auth, a *Cr
 		}
 		a.Hash = run.Hash(a.Hash, string(extra))
 	}
-	return feature.RunDefinitions.Check(ctx, s.store, storage.Read{})
+	return nil
 }
 
 // staysHere reports whether the run is executed in this cluster whatever the routes say.

@@ -142,7 +142,7 @@ func hasDenial(r storage.Reader, root *state.State) (denied bool, err error) {
 }
 
 // wasRetriedUnlinked reports whether the agent has got a failed run's input again since the failure. It
-// is for runs that aren't in the index of inputs: those from before store version 21, and those that
+// is for runs that aren't in the index of inputs: old ones, and those that
 // started before their trigger had retry_failed.
 func wasRetriedUnlinked(r storage.Reader, failed *state.State) (bool, error) {
 	input, err := storedInput(r, failed.Keys)

@@ -38,7 +38,7 @@ type Peer interface {
 // Screener prepares and checks what leaves for another organisation, before a command is proposed.
 type Screener interface {
 	// PlanForwarding returns the forwarding of a new run that has been placed at other organisations.
-	PlanForwarding(ctx context.Context, c *run.Constraints, asked *run.Placing, placed *run.Placed) (*run.Forwarding, error)
+	PlanForwarding(c *run.Constraints, asked *run.Placing, placed *run.Placed) *run.Forwarding
 	// MayOfferAtOnce reports whether the command that creates a run may also offer it.
 	MayOfferAtOnce(ctx context.Context, a *CreateArgs) bool
 	// ScreenOutcome checks and redacts the outcome of a call, if another organisation executes the run.

@@ -10,7 +10,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/caller"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -179,7 +178,7 @@ func (s *Service) readRestrictions(r storage.Reader, st *state.State, w *Work) (
 		}
 		a = w.Source
 	}
-	w.CanPark = (!st.Remote.FromPeer() || st.Remote.MayWait()) && feature.WaitingRuns.Require(r) == nil
+	w.CanPark = !st.Remote.FromPeer() || st.Remote.MayWait()
 	w.NoQuestions = a.Origin != "" && st.ParentID != "" && !a.Chain.LiftsCalls()
 	if w.Withheld, err = s.queries.IsWithheld(r, st); err != nil {
 		return err

@@ -6,7 +6,6 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -40,10 +39,6 @@ type moveArgs struct {
 
 // evalMove does nothing if the lease has ended, so it may be repeated.
 func (c *Commands) evalMove(tx storage.Tx, a moveArgs) (none struct{}, err error) {
-	if err := feature.MovedRuns.Require(tx); err != nil {
-		return none, err
-	}
-
 	st, err := state.ReadState(tx, state.KeysOf(a.Lease.TenantID, a.Lease.RunID))
 	if state.Unreadable(err) {
 		return none, nil

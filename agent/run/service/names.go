@@ -3,7 +3,6 @@ package service
 import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/query"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
@@ -13,7 +12,7 @@ const maxApproverNames = 100
 
 // keepApproverName stores the name of a principal who has resolved one of the run's calls.
 func keepApproverName(tx storage.Tx, k state.Keys, principalID, name string) error {
-	if name == "" || !feature.ApproverNames.Enabled(tx) {
+	if name == "" {
 		return nil
 	}
 

@@ -71,9 +71,7 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 		a.Wanted = placed.StackID
 		return nil
 	}
-	if a.Forwarding, err = s.screener.PlanForwarding(ctx, &meta.Constraints, &asked, placed); err != nil {
-		return err
-	}
+	a.Forwarding = s.screener.PlanForwarding(&meta.Constraints, &asked, placed)
 	a.Forwarding.Given = a.Given
 	if a.ResumeOf != "" {
 		a.Forwarding.Failover = nil // a replacement would start over

@@ -7,7 +7,6 @@ import (
 	"github.com/nexixai/agentos/agent/reach"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -20,9 +19,6 @@ const runResume = "run_resume"
 func (a *CreateArgs) admitSource(r storage.Reader) (*state.State, error) {
 	if a.ResumeOf == "" {
 		return nil, nil
-	}
-	if err := feature.ResumedRuns.Require(r); err != nil {
-		return nil, err
 	}
 	source, err := state.ReadState(r, state.KeysOf(a.TenantID, a.ResumeOf))
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -29,7 +28,7 @@ func (a *CreateArgs) linkRetry(tx storage.Tx, st *state.State) error {
 
 	namedID := cmp.Or(a.Retries, a.RetryOf)
 	nothingToLink := len(indexed) == 0 && namedID == "" && !a.EventMayRetry
-	if nothingToLink || !feature.RetryLinks.Enabled(tx) {
+	if nothingToLink {
 		return nil
 	}
 

@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -31,7 +30,7 @@ func (s *Service) attachments(ctx context.Context, by tenancy.Actor, c *state.Ca
 	if r.Attached = (run.Attached{}); c.Needs != run.NeedsResult || !c.IsOpen() {
 		return a
 	}
-	a.SessionLost = attached.SessionLost && feature.ToolSessions.Check(ctx, s.store, storage.Read{}) == nil
+	a.SessionLost = attached.SessionLost
 	if r.Output != nil {
 		var images [][]byte
 		for _, encoded := range attached.Images {
@@ -48,7 +47,7 @@ func (s *Service) attachments(ctx context.Context, by tenancy.Actor, c *state.Ca
 // that no model takes or that can't be stored are left out: the output describes them anyway, and
 // the call has had its effect.
 func (s *Service) SaveToolImages(ctx context.Context, by tenancy.Actor, runID string, images [][]byte) (saved []model.File) {
-	if len(images) == 0 || s.files == nil || feature.ToolImages.Check(ctx, s.store, storage.Read{}) != nil {
+	if len(images) == 0 || s.files == nil {
 		return nil
 	}
 	by.Idem = nil // the request's key doesn't stand for one file

@@ -6,7 +6,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
@@ -42,9 +41,6 @@ type toolSessionArgs struct {
 }
 
 func evalToolSession(tx storage.Tx, a toolSessionArgs) (none struct{}, err error) {
-	if err := feature.ToolSessions.Require(tx); err != nil {
-		return none, err
-	}
 	st, err := state.ReadState(tx, state.KeysOf(a.TenantID, a.RunID))
 	if err != nil {
 		return none, err

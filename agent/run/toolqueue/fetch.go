@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 )
@@ -109,9 +108,6 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 		return nil, 0, err
 	}
 	if f.Offers != nil {
-		if err := feature.ToolWorkers.Check(ctx, s.store, storage.Read{}); err != nil {
-			return nil, 0, err
-		}
 		if err := s.keepOffers(ctx, tenantID, f.Queue, f.Offers); err != nil {
 			return nil, 0, err
 		}
@@ -130,14 +126,16 @@ func (s *Service) awaitCalls(ctx context.Context, tenantID string, f *Fetch, all
 	defer timer.Stop()
 	w := s.fetches.begin(tenantID, f.WorkerID, f.Queue, most > 0)
 	defer w.end()
-	args := fetchArgs{TenantID: tenantID, WorkerID: f.WorkerID, StartID: f.StartID, Queue: f.Queue, Max: most, Holding: f.Holding}
+	args := fetchArgs{
+		TenantID: tenantID, WorkerID: f.WorkerID, StartID: f.StartID, Queue: f.Queue, Max: most, Holding: f.Holding,
+		Once: true, Sessions: f.Sessions != nil,
+	}
 	renew := len(f.Holding) > 0
 	for {
 		ended, err := s.runs.EndedRuns(ctx, tenantID, f.Sessions)
 		if err != nil {
 			return nil, 0, err
 		}
-		args.Sessions = f.Sessions != nil
 		due, err := s.fetchable(ctx, &args)
 		if err != nil {
 			return nil, 0, err
@@ -180,11 +178,6 @@ func (s *Service) awaitCalls(ctx context.Context, tenantID string, f *Fetch, all
 // fetchable reports whether a fetch would find something to do, as far as this node knows.
 func (s *Service) fetchable(ctx context.Context, a *fetchArgs) (due bool, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		if err := feature.ToolWorkers.Require(r); err != nil {
-			return err
-		}
-		a.Once = feature.IdempotentFetch.Require(r) == nil
-		a.Sessions = a.Sessions && feature.ToolSessions.Require(r) == nil
 		given, err := readGiven(r, a.TenantID, a.WorkerID)
 		if err != nil {
 			return err
@@ -207,9 +200,9 @@ type fetchArgs struct {
 	WaitMS   int64    `json:"wait_ms"`
 	Holding  []string `json:"holding"`
 	StartID  string   `json:"start_id,omitempty"`
-	// Once says that StartID counts. It is set once all members can evaluate that.
+	// Once is always set. Without it, a leader of the previous release would ignore StartID.
 	Once bool `json:"once,omitempty"`
-	// Sessions says that the worker keeps a session for each run. It is set once all members can evaluate that.
+	// Sessions says that the worker keeps a session for each run.
 	Sessions bool `json:"sessions,omitempty"`
 }
 
@@ -328,13 +321,11 @@ func (f *fetching) give(k state.Keys, callID string, again bool) error {
 			return err
 		}
 	}
-	if f.a.Once {
-		if again && !lostCall(c, f.a.StartID) {
-			f.has, f.next = f.has+1, min(f.next, c.StopsMS)
-			return nil
-		}
-		c.StartID = f.a.StartID
+	if again && !lostCall(c, f.a.StartID) {
+		f.has, f.next = f.has+1, min(f.next, c.StopsMS)
+		return nil
 	}
+	c.StartID = f.a.StartID
 	now := f.tx.Now().UnixMilli()
 	c.WorkerID, c.StopsMS = f.a.WorkerID, now+c.TimeoutMS
 	if err := k.SaveCall(f.tx, c); err != nil {

@@ -4,7 +4,4 @@
 // name nobody. It does so in batches, so that a run's own commits write nothing more; a leader that
 // stops loses its last batch. A tenant's money isn't counted here: reports take it from the usage
 // records, so that they agree with usage reports after corrections.
-//
-// The rows need no store version. Only a leader proposes the command, and earlier releases ignore the
-// rows, and delete a tenant's with its prefix.
 package trend

@@ -3,7 +3,6 @@ package state
 import (
 	"encoding/json"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -35,7 +34,7 @@ func (st *State) LocalBuyer(r storage.Reader) (nobody tenancy.LocalBuyer, err er
 }
 
 // RecordedBuyer is LocalBuyer according to the run's own keys. They have the first origin only for a
-// child that was created under feature.Erasure.
+// child, and an old child lacks it too.
 func (k Keys) RecordedBuyer(r storage.Reader) (tenancy.LocalBuyer, error) {
 	raw, err := r.Get(k.RecordKey())
 
@@ -59,7 +58,7 @@ func (k Keys) inheritFirstOrigin(tx storage.Tx, parent *State) error {
 		return err
 	}
 
-	if buyer.FirstOrigin != "" && feature.Erasure.Enabled(tx) {
+	if buyer.FirstOrigin != "" {
 		tx.Set(k.firstOriginKey(), []byte(buyer.FirstOrigin))
 	}
 	return nil

@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -243,12 +242,9 @@ func (st *State) forgetCalls(tx storage.Tx) error {
 	return err
 }
 
-// CheckEditable returns fault.UnsupportedCapability if a member of this cluster or the run's next
-// organisation would ignore an edited input.
+// CheckEditable returns fault.UnsupportedCapability if the run's next organisation would ignore an
+// edited input.
 func (k Keys) CheckEditable(r storage.Reader) (forwarded bool, err error) {
-	if err := feature.EditedApprovals.Require(r); err != nil {
-		return false, err
-	}
 	st, err := ReadState(r, k)
 	if err != nil || !st.Remote.ToPeer() {
 		return false, err

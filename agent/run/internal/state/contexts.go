@@ -16,7 +16,7 @@ type PartnerTurn struct {
 	Earlier []string `json:"earlier,omitempty"`
 	// ToolContexts is as in ConversationRecord.
 	ToolContexts map[string]json.RawMessage `json:"tool_contexts,omitempty"`
-	// Input is nil for a run that was accepted before the store had feature.RememberedTurns.
+	// Input is nil in old records.
 	Input *TurnInput `json:"input,omitempty"`
 }
 

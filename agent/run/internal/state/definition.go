@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
@@ -59,7 +58,7 @@ func (st *State) unpin(tx storage.Tx) {
 
 // useRevision records the revision of a new attempt. Only a change of revision is a write.
 func (st *State) useRevision(tx storage.Tx, revision int64) error {
-	if st.AgentRevision != 0 && st.AgentRevision != revision && feature.RunDefinitions.Enabled(tx) {
+	if st.AgentRevision != 0 && st.AgentRevision != revision {
 		used, err := st.ReadRevisions(tx)
 		if err == nil {
 			err = jsonkv.Set(tx, st.revisionsKey(), used)

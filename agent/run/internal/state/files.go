@@ -5,7 +5,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -15,10 +14,10 @@ func (st *State) KeepFiles(tx storage.Tx, fileIDs []string) error {
 	return file.Keep(tx, st.TenantID, st.RunID, fileIDs)
 }
 
-// NoteResults attaches the files that an event lists as the run's output. Members of Preview 4 don't do
-// that when they save a file.
+// NoteResults attaches the files that an event lists as the run's output. Old files were not
+// attached when they were saved.
 func (k Keys) NoteResults(tx storage.Tx, t event.Type, completed []byte) error {
-	if t != event.RunCompleted || !bytes.Contains(completed, []byte(`"artifacts"`)) || !feature.OutsideAgents.Enabled(tx) {
+	if t != event.RunCompleted || !bytes.Contains(completed, []byte(`"artifacts"`)) {
 		return nil
 	}
 	var fileIDs []string

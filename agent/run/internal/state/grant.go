@@ -16,8 +16,8 @@ import (
 // of this organisation's own runs, counts nothing.
 //
 // The peer's runs are a number. Children that have a slot, and runs that wait for one, are listed
-// under grant-run/{peering}/{peer's tenant}/{child|held}/{made}. A leader of an earlier release
-// doesn't maintain these lists, so an entry is verified before it keeps another run waiting.
+// under grant-run/{peering}/{peer's tenant}/{child|held}/{made}. In an old store these lists
+// may be outdated, so an entry is verified before it keeps another run waiting.
 type grant struct {
 	quota.GrantUsage
 	tenantID                   string

@@ -6,15 +6,13 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
 // BeginPack makes Append collect the next n events, which EndPack then stores under one key. In
-// between, they can't be read from tx. Until the store has feature.PackedJournals, and for a single
-// event, it does nothing.
+// between, they can't be read from tx. For a single event, it does nothing.
 func (st *State) BeginPack(tx storage.Tx, n int) {
-	if n > 1 && n <= event.MaxPacked && feature.PackedJournals.Enabled(tx) {
+	if n > 1 && n <= event.MaxPacked {
 		st.pack = &event.Pack{Head: st.Head(), Time: tx.Now(), Events: make([]event.Draft, 0, n)}
 	}
 }

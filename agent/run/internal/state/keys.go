@@ -130,7 +130,7 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"runs/{run}/forward",       // where the run goes, if another organisation executes it
 		t+"runs/{run}/origin",        // where the run came from, if it is another organisation's
 		t+"runs/{run}/first-origin",  // of a child in the work that a tenant of this cluster has passed on
-		t+"runs/{run}/veil",          // written by nodes of the first release; see package inbound
+		t+"runs/{run}/veil",          // hides the end of an old run; see unhide
 		t+"runs/{run}/limit",         // the counter of a run with limits
 		t+"runs/{run}/account",       // what the run has reserved in the counters above it, and its price
 		t+"runs/{run}/tool-sessions", // its sessions with MCP servers, until the run ends
@@ -155,7 +155,7 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"run-unindexed", // where the index by principal begins
 		t+"run-conversation/{first run}/{ms}/{run}",
 		t+"run-parent/{parent}/{ms}/{run}",
-		t+"run-call/{ms}/{run}/{call}", // what the call needs; empty if an earlier release has written it
+		t+"run-call/{ms}/{run}/{call}", // what the call needs; empty in old entries
 		t+"run-key/{hash}",             // idempotency keys
 		t+"run-retry/{hash}",           // the runs of events with one input, which a client may send again
 		t+"quota/grant/{peering}/{origin tenant}",

@@ -7,14 +7,13 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 )
 
 // CanMove reports whether the run has a move left, and a member that hasn't tried it.
 func (st *State) CanMove(r storage.Reader) (bool, error) {
-	if len(st.Moves.Left) >= run.MaxMoves || !feature.MovedRuns.Enabled(r) {
+	if len(st.Moves.Left) >= run.MaxMoves {
 		return false, nil
 	}
 	return queue.HasOther(r, st.Region, append(slices.Clone(st.Moves.Left), st.StackID))

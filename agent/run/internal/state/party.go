@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent/queue"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
@@ -63,16 +62,14 @@ func (st *State) CountPartySlot(tx storage.Tx) error {
 }
 
 // enqueue lets the run wait for a worker, in turn with the other parties of its tenant.
-func (st *State) enqueue(tx storage.Tx) (err error) {
-	item := st.QueueItem()
-	if feature.Parties.Enabled(tx) { // an earlier leader would leave the turns behind
-		party, err := st.party(tx)
-		if err != nil {
-			return err
-		}
-		item.Party = party.Key()
+func (st *State) enqueue(tx storage.Tx) error {
+	party, err := st.party(tx)
+	if err != nil {
+		return err
 	}
 
+	item := st.QueueItem()
+	item.Party = party.Key()
 	st.Place, err = queue.Push(tx, item, st.Weight)
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -51,8 +50,8 @@ func UnindexedBefore(r storage.Reader, tenantID string) (string, error) {
 	return string(raw), err
 }
 
-// IndexByPrincipal adds a new run to the index by principal, once every member would also remove it
-// from there. Call it before the run is added to the list of all runs.
+// IndexByPrincipal adds a new run to the index by principal. Call it before the run is added to the
+// list of all runs.
 func (st *State) IndexByPrincipal(tx storage.Tx, principalID string) error {
 	before, err := UnindexedBefore(tx, st.TenantID)
 	if err != nil {
@@ -60,9 +59,6 @@ func (st *State) IndexByPrincipal(tx storage.Tx, principalID string) error {
 	}
 
 	if before == "" {
-		if !feature.PrincipalIndex.Enabled(tx) {
-			return nil
-		}
 		if err := beginPrincipalIndex(tx, st.TenantID); err != nil {
 			return err
 		}

@@ -56,7 +56,7 @@ type InboundRecord struct {
 	// PseudonymKey is that of Inbound. It never changes, because a supplier recognises a repeated
 	// forward by its principal and its context.
 	PseudonymKey string `json:"pseudonym_key,omitempty"`
-	// RefinedFees says that the run is billed under that feature.
+	// RefinedFees says that the run is billed under that feature. A run keeps the rules of its admission.
 	RefinedFees bool `json:"refined_fees,omitempty"`
 	// LimitSources says whose limits the run has.
 	LimitSources run.LimitSources `json:"limit_sources,omitzero"`
@@ -102,7 +102,7 @@ func ReadInbound(r storage.Reader, k Keys) (*InboundRecord, error) {
 }
 
 // FirstOriginName returns the sender's name for the first origin, or "" if the run isn't brokered. A
-// broker of an earlier release sends none, and only the organisations behind it can be told apart.
+// broker may send none, and then only the organisations behind it can be told apart.
 func (in *InboundRecord) FirstOriginName() string {
 	if in.FirstOrigin != "" || len(in.Via) == 0 {
 		return in.FirstOrigin
@@ -124,8 +124,8 @@ func (st *State) EndReportWait(tx storage.Tx) error {
 	return st.unhide(tx)
 }
 
-// unhide removes what nodes of the first release leave behind: they hide the end of such a run until its origin has reported it,
-// and list the run under the status that it had before.
+// unhide removes the veil of an old run, which hides its end until its origin has reported it. Such a run
+// is also listed under the status that it had before.
 func (st *State) unhide(tx storage.Tx) error {
 	mark, err := tx.Get(st.hiddenKey())
 	if err != nil || mark == nil {

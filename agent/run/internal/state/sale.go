@@ -32,7 +32,8 @@ type Sale struct {
 	// Settlement says that the run is billed under that feature. FeeDue is then set when it ends.
 	Settlement bool `json:"settlement,omitempty"`
 	FeeDue     bool `json:"fee_due,omitempty"`
-	// BuyerFaults says that the run is billed under that feature too.
+	// BuyerFaults says that the run is billed under that feature too. Old sales may have Settlement
+	// without it, and keep their rules.
 	BuyerFaults bool `json:"buyer_faults,omitempty"`
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/leader"
@@ -117,7 +116,7 @@ func (st *State) encode() []byte {
 	varies := st.variant != (variant{}) || resumes
 	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
 		!st.Slotless && !st.HasCalls && !st.hasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
-		return b // as nodes of the first release write it
+		return b // the short form
 	}
 	for _, n := range [...]int64{st.sinceMS, st.MaxWaitMS, st.WaitedMS} {
 		b = field.Int(b, n)
@@ -361,7 +360,7 @@ func (st *State) news(r storage.Reader, eventID string, t event.Type, at time.Ti
 	if err == nil {
 		n.Data.ReplacedBy, err = st.ReplacedBy(r)
 	}
-	if err == nil && feature.Erasure.Enabled(r) {
+	if err == nil {
 		n.Buyer, err = st.LocalBuyer(r)
 	}
 	return n, err

@@ -2,14 +2,12 @@ package openapi
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 )
 
 const extendHint = "; to add it to the existing tool, repeat the command with --extend"
@@ -169,38 +167,4 @@ func (c *conversion) declaresBound(schema *node) bool {
 		}
 	}
 	return false
-}
-
-// needsBasic reports whether a cluster has refused an import's result because the cluster isn't
-// upgraded yet, and would accept the result with Basic.
-func (o *Options) needsBasic(err error) bool {
-	usesOptions := o.UncheckedBody || len(o.Omit)+len(o.HeaderArguments)+len(o.ResponseHeaders) > 0
-	if err == nil || o.Basic || o.Extend || usesOptions {
-		return false
-	}
-
-	details := fault.Of(err).Details
-	gated := fmt.Sprint(details["required_store_version"]) == fmt.Sprint(int(feature.RESTOptions))
-	unknown := fault.Is(err, fault.InvalidRequest) && strings.HasSuffix(fmt.Sprint(details["field"]), "].arguments")
-	return gated || unknown
-}
-
-// ImportAndSave passes the config of an import to save. If the cluster isn't upgraded yet and refuses
-// extended parts, it repeats both steps with Basic. The result is nil if the error is Import's.
-func (d *Document) ImportAndSave(o Options, save func(rest.Config) error) (*Result, error) {
-	result, err := d.Import(o)
-	if err != nil {
-		return nil, err
-	}
-	if err := save(result.Config); !o.needsBasic(err) {
-		return result, err
-	}
-
-	o.Basic = true
-	result, err = d.ImportAndSave(o, save)
-	if result != nil {
-		result.Warnings = append(result.Warnings, fmt.Sprintf("the cluster doesn't use store version %d yet, so this import "+
-			"isn't extended; after the upgrade, import again with --extend", feature.RESTOptions))
-	}
-	return result, err
 }

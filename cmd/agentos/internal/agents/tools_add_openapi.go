@@ -158,20 +158,11 @@ func (o *addFlags) importTool(a *cli.App, v client.Tool, before *client.Tool, sa
 		options.Basic = false // with --extend=false too, the tool keeps its arguments and their names
 	}
 
-	result, err := o.api.doc.ImportAndSave(options, func(c rest.Config) (err error) {
-		if len(c.Operations) == 0 {
-			return cli.UsageError("no operation of %s can be imported", cli.SourceName(o.api.file))
-		}
-
-		c.Headers, c.OAuth, c.TimeoutMS = o.server.Headers, o.server.OAuth, o.server.TimeoutMS
-		if v.Config, err = rawjson.Marshal(c); err != nil {
-			return err
-		}
-		return save(v)
-	})
-	if result == nil {
+	result, err := o.api.doc.Import(options)
+	if err != nil {
 		return cli.UsageError("%s", cli.Escape(err.Error()))
 	}
+	err = o.saveImport(v, result.Config, save)
 
 	for _, left := range result.LeftOut {
 		a.Say("warning: %s is left out: %s", cli.Escape(left.Name), cli.Escape(left.Reason))
@@ -180,6 +171,19 @@ func (o *addFlags) importTool(a *cli.App, v client.Tool, before *client.Tool, sa
 		a.Say("warning: %s", cli.Escape(warning))
 	}
 	return err
+}
+
+// saveImport passes v to save, with the config of an import.
+func (o *addFlags) saveImport(v client.Tool, c rest.Config, save func(client.Tool) error) (err error) {
+	if len(c.Operations) == 0 {
+		return cli.UsageError("no operation of %s can be imported", cli.SourceName(o.api.file))
+	}
+
+	c.Headers, c.OAuth, c.TimeoutMS = o.server.Headers, o.server.OAuth, o.server.TimeoutMS
+	if v.Config, err = rawjson.Marshal(c); err != nil {
+		return err
+	}
+	return save(v)
 }
 
 // checkOffline makes those checks of a REST tool that need no node.

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/tool/rest/openapi"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
@@ -148,20 +147,8 @@ func save(q *ui.Request, doc *openapi.Document, s settings) error {
 		ToolID: toolID, URL: s.URL, Headers: slices.Collect(maps.Keys(s.Headers)), Operations: s.Operations, NoApproval: s.NoApproval,
 		UncheckedBody: s.UncheckedBody, Omit: s.Omit, HeaderArguments: s.HeaderArguments, ResponseHeaders: s.ResponseHeaders,
 	}
-	var answer client.Answer
-	result, err := doc.ImportAndSave(options, func(config rest.Config) (err error) {
-		if len(config.Operations) == 0 {
-			return nil // it is refused below, with the reasons
-		}
-
-		config.Headers = s.Headers
-		t := client.Tool{Kind: "rest"}
-		if t.Config, err = rawjson.Marshal(config); err == nil {
-			_, err = q.API.With(client.Call{IfNoneMatch: "*", Answer: &answer}).PutTool(q.Context(), toolID, t)
-		}
-		return err
-	})
-	if result == nil {
+	result, err := doc.Import(options)
+	if err != nil {
 		return fault.Invalid("operations", "The import failed: %v.", err)
 	}
 	notes := []string{"Imported " + ui.Plural(len(result.Config.Operations), "operation") + "."}
@@ -171,7 +158,16 @@ func save(q *ui.Request, doc *openapi.Document, s settings) error {
 	if len(result.Config.Operations) == 0 {
 		return fault.Invalid("operations", "%s", strings.Join(notes, " "))
 	}
-	if err != nil {
+
+	config := result.Config
+	config.Headers = s.Headers
+	t := client.Tool{Kind: "rest"}
+	if t.Config, err = rawjson.Marshal(config); err != nil {
+		return err
+	}
+
+	var answer client.Answer
+	if _, err := q.API.With(client.Call{IfNoneMatch: "*", Answer: &answer}).PutTool(q.Context(), toolID, t); err != nil {
 		return err
 	}
 	return q.Open(ui.Path("tools", toolID), slices.Concat(notes, result.Warnings, answer.Warnings())...)
