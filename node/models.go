@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/known"
@@ -18,16 +17,8 @@ import (
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/peer/registry"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/audit"
 )
-
-// gate returns a function that fails while this node's copy of the store lacks the feature.
-func (n *Node) gate(f feature.Feature) func() error {
-	return func() error {
-		return f.Check(context.Background(), n.w.store, storage.Read{Consistency: storage.Stale})
-	}
-}
 
 // checkValue returns an error unless value fits schema.
 func (n *Node) checkValue(schema, value json.RawMessage) error {
@@ -36,9 +27,6 @@ func (n *Node) checkValue(schema, value json.RawMessage) error {
 
 // checkOutputSchema returns an error if answers can't be checked against schema.
 func (n *Node) checkOutputSchema(schema json.RawMessage) error {
-	if err := n.gate(feature.OutputSchemas)(); err != nil {
-		return err
-	}
 	return n.w.tools.CheckSchema(schema)
 }
 

@@ -31,7 +31,7 @@ func getVectorState(r storage.Reader, tenantID string) (state vectorState, err e
 	return state, err
 }
 
-// hasUnprobed reports whether the tenant has vectors but no probe, as after an upgrade. Then only the
+// hasUnprobed reports whether the tenant has vectors but no probe, as in an old store. Then only the
 // leader may store a probe, after it has made sure that the vectors are of the same model.
 func (s *vectorState) hasUnprobed(r storage.Reader, tenantID string) (bool, error) {
 	if s.Probe.Model != "" {

@@ -171,8 +171,8 @@ func lines(region string) []string {
 	return []string{anywhere, region}
 }
 
-// virtualTime returns the virtual time of the items with priority rank. After an upgrade, a region's own entry may be ahead of the
-// common one, because earlier versions counted the time of each line apart.
+// virtualTime returns the virtual time of the items with priority rank. In an old store, a region's own entry may be ahead of the
+// common one, because the time of each line was counted apart.
 func virtualTime(r storage.Reader, region string, rank Priority) (latest uint64, err error) {
 	for _, line := range lines(region) {
 		t, err := readUint(r, timeKeys+lineOf(line, rank))

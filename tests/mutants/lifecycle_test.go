@@ -66,10 +66,8 @@ var lifecycleBugs = []struct {
 		{"agent/run/internal/state/grant.go", "return int64(len(children)) < free, err", "return free > 0 || len(children) > 0, err"},
 	}},
 	{"reservations count as spent", "only reservations", "reservations", []edit{
-		{
-			"tenancy/quota/check.go", "_, refusal := a.check(r, patience)",
-			"verdict, refusal := a.check(r, patience)\nif verdict == spending.Wait { _, refusal = a.check(r, spending.Never) }",
-		},
+		{"tenancy/internal/spending/check.go", "case p == ForReservations", "case false && p == ForReservations"},
+		{"tenancy/internal/spending/check.go", "case p == UntilSpent", "case false && p == UntilSpent"},
 	}},
 	{"guessed tokens are billed", "received tokens", "forwarding,offers,questions", []edit{
 		{"agent/loop/turn.go", "if s.plan.ForPartner {", "if false {"},

@@ -53,8 +53,7 @@ type eraseArgs struct {
 	Findings []finding `json:"findings"`
 }
 
-// evalErase erases those findings that nothing needs any more, and returns their number. It requires no
-// feature, because an erasure is also repeated after the restore of an earlier release's backup.
+// evalErase erases those findings that nothing needs any more, and returns their number.
 func evalErase(tx storage.Tx, a eraseArgs) (erased int, err error) {
 	if _, err := tenancy.GetTenant(tx, a.SellerID); fault.Is(err, fault.NotFound) {
 		return 0, nil // it was deleted meanwhile

@@ -162,7 +162,7 @@ func readSentInput(r storage.Reader, st *state.State, c *Content, hash string) e
 }
 
 // possibleRedactions returns an offer's redaction, and what it may have amounted to under the detectors
-// of an earlier release: they found nothing, or nothing of one type.
+// with which an old input was hashed: they found nothing, or nothing of one type.
 func possibleRedactions(offered *run.Redaction) []*run.Redaction {
 	if offered == nil {
 		return []*run.Redaction{nil}

@@ -439,7 +439,7 @@ func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forw
 }
 
 // remainingTargets returns the forwarding of a replacement: that of the plan, without the targets that were
-// lost or have refused for good. A relay of an earlier release has no plan, and keeps the targets.
+// lost or have refused for good. Without a plan, it keeps the targets.
 func remainingTargets(f *run.Forwarding, plan *replacementPlan) *run.Forwarding {
 	next := run.Forwarding{Targets: f.Targets, RouteID: f.RouteID, Redact: f.Redact, Salt: nextSalt(f), ClusterID: f.ClusterID}
 	if plan != nil && plan.Next != nil {

@@ -121,7 +121,7 @@ func TestFilter_Model(t *testing.T) {
 	}
 }
 
-// A label is the same in composed and in decomposed letters, also where an older node has listed the run under one spelling alone.
+// A label is the same in composed and in decomposed letters, also where an old run is listed under one spelling alone.
 func TestFilter_Spellings(t *testing.T) {
 	const composed, decomposed = "k\u00f6ln", "ko\u0308ln"
 	r := newRows()

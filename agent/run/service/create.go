@@ -184,7 +184,7 @@ func (s *Service) newRun(a *CreateArgs, d *created, req *run.Request) *run.Run {
 // ContextIndexes returns the key prefixes of the indexes by label and by user that list a run with c.
 func ContextIndexes(c *run.Context, tenantID string) (prefixes []string) {
 	for key, value := range c.Labels {
-		prefixes = append(prefixes, state.LabelKeys(tenantID, key, value)...)
+		prefixes = append(prefixes, state.ComposedLabelPrefix(tenantID, key, value))
 	}
 	if c.UserID != "" {
 		prefixes = append(prefixes, state.UserPrefix(tenantID, c.UserID))

@@ -180,10 +180,15 @@ func DeclareKeys(reg *storage.Registry) {
 	)
 }
 
-// LabelKeys returns the key prefixes of the indexes that a run with this label is added to: that of the composed spelling, and that
-// of the label as it was given, where older nodes look.
+// ComposedLabelPrefix returns the key prefix of the index that a new run with this label is added to.
+func ComposedLabelPrefix(tenantID, key, value string) string {
+	return LabelPrefix(tenantID, norm.NFC.String(key), norm.NFC.String(value))
+}
+
+// LabelKeys returns the key prefixes of the indexes that may list a run with this label. An old run
+// may be listed under the spelling that it was given.
 func LabelKeys(tenantID, key, value string) []string {
-	given, composed := LabelPrefix(tenantID, key, value), LabelPrefix(tenantID, norm.NFC.String(key), norm.NFC.String(value))
+	given, composed := LabelPrefix(tenantID, key, value), ComposedLabelPrefix(tenantID, key, value)
 	if given == composed {
 		return []string{given}
 	}
