@@ -65,8 +65,8 @@ func (c *call) boughtAgent(agentID string, hidden bool) (*a2aAgent, error) {
 		return nil, err
 	}
 
-	// Earlier releases served only what is bought within the cluster. For those agents, a hidden
-	// namesake makes no difference, and the answer grows at the plain address.
+	// For an agent that is bought within the cluster, a hidden namesake makes no difference, and the
+	// answer grows at the plain address.
 	if hidden && !r.WithinCluster {
 		return nil, nil
 	}

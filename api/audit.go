@@ -94,10 +94,6 @@ func (c *call) getAuditRetention() error {
 	return c.result(index, err, http.StatusOK, member{"audit_retention", p})
 }
 
-// cutWarning is what whoever lets records be deleted has to know.
-const cutWarning = "Once old records are deleted, earlier releases will report this audit log as broken. Verify it " +
-	"with this release or later."
-
 func (c *call) putAuditRetention() error {
 	chain, err := c.auditChain()
 	if err != nil {
@@ -110,11 +106,7 @@ func (c *call) putAuditRetention() error {
 		return err
 	}
 	p, index, err := c.s.o.AuditRetention.Put(c.ctx(), c.actor(), chain, wanted.RetentionMS)
-	var notes []string
-	if wanted.RetentionMS != nil {
-		notes = []string{cutWarning}
-	}
-	return c.result(index, err, http.StatusOK, append([]member{{"audit_retention", p}}, warnings(notes)...)...)
+	return c.result(index, err, http.StatusOK, member{"audit_retention", p})
 }
 
 // auditPlace returns the sequence after which a page of a chain begins.

@@ -11,8 +11,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// tryAgent creates a run with its own definition. That isn't a member of an ordinary create, which a
-// node of an earlier release would ignore.
+// tryAgent creates a run with its own definition.
 func (c *call) tryAgent() error {
 	agentID, err := c.ident("agent_id")
 	if err != nil {

@@ -34,7 +34,7 @@ func (c *call) preconditions() error {
 		}
 		c.etags = etags
 	}
-	return c.conditional()
+	return nil
 }
 
 // parseIfMatch returns the ETags that a value of If-Match names, with commas between them. Tags may lack their quotes, and weak ones count as well:
@@ -54,18 +54,10 @@ func parseIfMatch(value string) (string, bool) {
 	return strings.Join(etags, ","), true
 }
 
-// conditional returns an error while a member of the cluster would ignore preconditions.
-func (c *call) conditional() error {
-	if c.s.o.Preconditions == nil {
-		return nil
-	}
-	return c.s.o.Preconditions(c.ctx())
-}
-
 // edition sets the ETag of a definition that was changed last at updated. A zero time stands for one that nobody can change, or whose time of
 // change isn't known.
 func (c *call) edition(updated time.Time) {
-	if !updated.IsZero() && c.conditional() == nil {
+	if !updated.IsZero() {
 		c.w.Header().Set("ETag", `"`+tenancy.Edition(updated)+`"`)
 	}
 }

@@ -1,7 +1,6 @@
 package api_test
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -9,8 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/nexixai/agentos/api"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/fake/s3server"
 )
@@ -115,18 +112,4 @@ func TestServer_PreconditionsOdd(t *testing.T) {
 	}
 	put.header = http.Header{"If-Match": {`"x", ` + etag}}
 	w.want(200, put)
-}
-
-// While a member of the cluster would ignore preconditions, nobody is led to rely on them.
-func TestServer_PreconditionsUnsupported(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, func(o *api.Options) {
-		o.Preconditions = func(context.Context) error { return fault.New(fault.UnsupportedCapability, "Not yet.") }
-	})
-	root, _ := w.key("tnt_a", tenancy.RolePlatformAdmin)
-	put := request{method: "PUT", path: "/v1/agents/agt_x", key: root, body: `{"agent":{}}`}
-	if a := w.want(201, put); a.Header.Get("ETag") != "" {
-		t.Errorf("an ETag: %s", a.Header.Get("ETag"))
-	}
-	w.refuse(409, "unsupported_capability", conditional(put, "If-Match", "*"))
 }

@@ -218,7 +218,7 @@ func (c *call) actForTenant(p *peer) error {
 	return c.actAs(tenantID)
 }
 
-// callerTenant returns the tenant at the peer for which it calls. A node of an earlier release doesn't name it in its token, so it
+// callerTenant returns the tenant at the peer for which it calls. If its token doesn't name the tenant, it
 // is found in what the call is about: a run that was forwarded before, or the runs that the peer executes for the token's tenant.
 // It is "" if there is nothing to find it in, as for a run that is only just arriving.
 func (c *call) callerTenant(p *peer) (string, error) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/placement"
@@ -161,9 +160,7 @@ func (c *call) acceptRun() error {
 	meta := c.meta()
 	if meta.ExplicitTooling = req.Origin != nil && req.Origin.CheckApprovals; meta.ExplicitTooling {
 		meta.UnknownTool = c.checkRequiredApprovals("forward.run_request.", agentID, create.Tooling.RequireApproval)
-		// A leader of an earlier release would accept the run without its approvals.
-		if meta.UnknownTool != nil && (!fault.Is(meta.UnknownTool, fault.InvalidRequest) ||
-			feature.Settlement.Check(c.ctx(), c.s.o.Store, storage.Read{}) != nil) {
+		if meta.UnknownTool != nil && !fault.Is(meta.UnknownTool, fault.InvalidRequest) {
 			return meta.UnknownTool
 		}
 	}

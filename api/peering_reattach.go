@@ -27,7 +27,7 @@ func (c *call) reattachPeering() error {
 }
 
 // checkClusters refuses a peer's call from or to another cluster than those of the peering.
-// Earlier releases don't name the clusters; their tokens do.
+// The headers are optional, because tokens name the clusters too.
 func (c *call) checkClusters(p *registry.Peering) error {
 	own, f := c.s.o.About.ClusterID, c.s.o.Federation
 	from, to := c.r.Header.Get(registry.FromClusterHeader), c.r.Header.Get(registry.ToClusterHeader)

@@ -71,9 +71,6 @@ type Options struct {
 	Tenants Tenants
 	// Replica brings Store up to date; nil means that Store never lags.
 	Replica Replica
-	// Preconditions returns an error while a member of the cluster would ignore those of changes; nil means that none does. It is called for each
-	// definition that is read, and should answer from memory.
-	Preconditions func(context.Context) error
 	// Issuers are the issuers whose tokens are accepted.
 	Issuers *oidc.Issuers
 	// Runs changes runs, and RunQueries reads them.
@@ -188,8 +185,8 @@ type About struct {
 	StoreEpoch                    string
 	APIURL, FederationURL         string
 	MaxConcurrentRuns             int
-	MaxEventStreams               int                    // lowers the limit of 16,384; 0 doesn't
-	Capabilities                  func() map[string]bool // they grow with the store version
+	MaxEventStreams               int // lowers the limit of 16,384; 0 doesn't
+	Capabilities                  func() map[string]bool
 	Backends                      []string
 	Tiers                         []string
 }

@@ -115,21 +115,3 @@ func TestMembers_Keys(t *testing.T) {
 		}
 	})
 }
-
-// An older node would serve a member's key by its scopes alone, so there is none until the upgrade is final.
-func TestMembers_Gate(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, nil)
-	_, _, err := w.version.Do(t.Context(), w.store, "", "16")
-	w.must(err)
-	root, _ := w.key("tnt_a", tenancy.RolePlatformAdmin)
-	const rights = `"roles":["tenant_member"],"agent_ids":["agt_a"]`
-	for _, q := range []request{
-		{method: "POST", path: "/v1/admin/tenants/tnt_a/keys", key: root, body: `{"principal_id":"usr_ann",` + rights + "}"},
-		{method: "PUT", path: "/v1/admin/issuers/work", key: root, body: strings.Replace(issuerBody, `"roles":["tenant_user"]`, rights, 1)},
-	} {
-		if a := w.do(q); a.code() != "unsupported_capability" {
-			t.Errorf("%s: got %s, want unsupported_capability", q.path, a.raw)
-		}
-	}
-}

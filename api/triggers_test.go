@@ -306,7 +306,7 @@ func TestTriggers_Secret(t *testing.T) {
 	})
 }
 
-// A put needs valid fields, an administrator and the store version, and warns about exposed tools.
+// A put needs valid fields and an administrator, and warns about exposed tools.
 func TestTriggers_Put(t *testing.T) {
 	t.Parallel()
 	withTrigger(t, "bearer", "", func(t *testing.T, w *hookWorld) {
@@ -352,10 +352,6 @@ func TestTriggers_Put(t *testing.T) {
 		if got := w.expect(200, "", w.asOwner("PUT", triggerPath, approved)).body["warnings"]; got != nil {
 			t.Errorf("got the warnings %v, want none", got)
 		}
-
-		_, _, err := w.version.Do(t.Context(), w.store, "", "18")
-		w.must(err)
-		w.putEvent(409, "unsupported_capability", `{"verify":"bearer"}`)
 	})
 }
 

@@ -34,7 +34,6 @@ import (
 	"github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/api/responses"
 	"github.com/nexixai/agentos/backup"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/meter"
@@ -85,7 +84,6 @@ type world struct {
 	issuers   *oidc.Issuers
 	backups   *backup.Targets
 	cut       storage.Call[cutArgs, struct{}]
-	version   storage.Call[string, struct{}] // sets the store version
 	peerings  *pairing.Service
 	routes    *placement.Routes
 	others    *others
@@ -97,6 +95,9 @@ type world struct {
 	mu      sync.Mutex
 	seen    []api.Observation
 	refused []audit.Record
+
+	// deletePrefix removes records, as they are missing in an old store.
+	deletePrefix storage.Call[string, struct{}]
 }
 
 // cutArgs removes events of a run, as retention does.
@@ -139,8 +140,8 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		tx.DeleteRange(storage.Range{From: event.Key(a.TenantID, a.RunID, 0), To: event.Key(a.TenantID, a.RunID, a.Before)})
 		return none, nil
 	})
-	w.version = storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(v))
+	w.deletePrefix = storage.Define(reg, "test.delete", func(tx storage.Tx, prefix string) (none struct{}, err error) {
+		tx.DeleteRange(storage.Prefix(prefix))
 		return none, nil
 	})
 	w.store = mem.New(mem.Options{Registry: reg})

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
@@ -12,12 +11,10 @@ import (
 	"github.com/nexixai/agentos/api/mcp"
 	openaiwire "github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/api/responses"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/offer"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/budget"
 )
 
@@ -30,7 +27,6 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Drill:            n.drill(),
 		BodyMemory:       large,
 		MediumBodyMemory: medium,
-		Preconditions:    n.preconditions,
 		Store:            w.store,
 		Replica:          w.store,
 		Tenants:          w.directory,
@@ -142,14 +138,6 @@ func (n *Node) about() api.About {
 		Organization: n.o.Organization, Region: n.o.Region, TrustDomain: n.o.TrustDomain, ClusterID: who.ClusterID, Mode: string(n.o.Mode),
 		StoreEpoch: n.cluster.members.Load().Cluster().StoreEpoch, APIURL: scheme + "://" + n.o.APIAdvertise, FederationURL: n.o.federationURL(),
 		MaxConcurrentRuns: n.w.maxRuns, Backends: n.backendNames(), Tiers: model.Tiers(),
-		Capabilities: n.features, MaxEventStreams: n.w.descriptors.eventStreams(),
+		Capabilities: features, MaxEventStreams: n.w.descriptors.eventStreams(),
 	}
-}
-
-// preconditions returns an error while a member of the cluster would ignore those of changes. Only the error needs the store.
-func (n *Node) preconditions(ctx context.Context) error {
-	if feature.Preconditions.In(n.cluster.members.Load().StoreVersion()) {
-		return nil
-	}
-	return feature.Preconditions.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale})
 }

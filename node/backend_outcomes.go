@@ -32,7 +32,7 @@ func (n *Node) backendOutcomes(ctx context.Context, thorough bool) map[string]ma
 	for i, name := range others {
 		wg.Go(func() {
 			if answer, err := n.callMember(ctx, name, cluster.Request{BackendOutcomes: request}); err == nil {
-				_ = json.Unmarshal(answer, &reports[i]) // an earlier release reports nothing
+				_ = json.Unmarshal(answer, &reports[i]) // a report that can't be read counts as none
 			}
 		})
 	}

@@ -48,7 +48,7 @@ func (n *Node) exchangeCapabilities(ctx context.Context) {
 	// The pause limits the requests that false gossip can cause.
 	const pause, again, seldom = 250 * time.Millisecond, 2 * time.Second, time.Hour
 	c := &n.cluster.capabilities
-	n.cluster.members.Load().Subscribe(c.changed) // the store version decides about features
+	n.cluster.members.Load().Subscribe(c.changed) // only listed members are asked
 	published := ""
 	for next := time.Duration(0); retry.Wait(ctx, c.wake, next); retry.Wait(ctx, nil, pause) {
 		own := n.offer()

@@ -156,7 +156,6 @@ func (n *Node) newMembership(members *registry.MemberCache, log *zap.Logger) *cl
 
 	return cluster.NewMembership(cluster.MembershipOptions{
 		Drill:            n.drill(),
-		Registered:       n.registered,
 		DescribeCopy:     n.describePostgres,
 		Store:            gated,
 		Commands:         n.w.commands.members,

@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
@@ -37,12 +36,6 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 		Sessions:     session.Sessions{Store: n.w.store, Commands: n.w.commands.session},
 		CellFormats:  n.o.CellFormats,
 		Logger:       n.log.Named("console"),
-		CanLowerCaps: func(ctx context.Context) bool {
-			return feature.BudgetWaits.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale}) == nil
-		},
-		CanAvoidTargets: func(ctx context.Context) bool {
-			return feature.RouteFailover.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale}) == nil
-		},
 	}
 	if n.cluster.credentials.seal == nil { // sessions then count on this node only, until it stops
 		o.Seal = trust.NewSealKey()

@@ -190,7 +190,7 @@ func (e *connectedEmbedder) PutAt(modelID string) time.Time {
 	return e.backends.PutAt(name)
 }
 
-// screenOldValues is memory.Options.DefaultScreen. Earlier releases didn't record what the ruleset of a
+// screenOldValues is memory.Options.DefaultScreen. Old values don't record what the ruleset of a
 // run has left of the values that it stored, so all of the tenant's rulesets apply to those.
 func (n *Node) screenOldValues(ctx context.Context, tenantID, namespace string) (memory.Screen, error) {
 	if !tool.IsRunMemory(namespace) {

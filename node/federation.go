@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/check"
@@ -99,7 +98,6 @@ func (n *Node) openPeers(context.Context) error {
 	n.down.close("tunnels of peers", f.tunnels.Close)
 	f.local = local.New(local.Options{
 		Peerings: n.cluster.peerings, StackID: n.dir.id.StackID, Offer: n.offer,
-		StoreVersion: func() int { return n.cluster.members.Load().StoreVersion() },
 	})
 	f.links = link.New(link.Options{
 		Credentials: n.cluster.credentials.tls, Peerings: n.cluster.peerings, ClusterID: n.dir.id.ClusterID, Logger: n.log.Named("link"),
@@ -109,11 +107,10 @@ func (n *Node) openPeers(context.Context) error {
 	n.down.close("links", f.links.Close)
 	f.peers = directory.New(directory.Options{
 		Store: n.w.store, Commands: n.w.commands.reports, Peerings: n.cluster.peerings, Links: f.links, Offer: n.offer, Members: n.ownNodes,
-		Addresses: n.federationAddresses, Routed: w.routes.HasTarget, Resumed: w.running.Resumed, FollowsCAs: n.followsCAs, Logger: n.log.Named("peers"),
+		Addresses: n.federationAddresses, Routed: w.routes.HasTarget, Resumed: w.running.Resumed, Logger: n.log.Named("peers"),
 		Self:       registry.Info{Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID},
 		Duplicates: n.instance.duplicates, Refused: n.refusedByPartner(n.dir.id), Local: f.local.Nodes,
-		KeepsDetails: func() bool { return feature.ReportDetails.In(n.cluster.members.Load().StoreVersion()) },
-		RestoredAt:   func() time.Time { return n.cluster.members.Load().Cluster().RestoredAt },
+		RestoredAt: func() time.Time { return n.cluster.members.Load().Cluster().RestoredAt },
 	})
 	n.down.close("peers", f.peers.Close)
 	w.routes.Subscribe(f.peers.RoutesChanged)
@@ -123,7 +120,7 @@ func (n *Node) openPeers(context.Context) error {
 // offer describes what this node supports, for negotiation with peers.
 func (n *Node) offer() negotiation.Offer {
 	a := n.about()
-	return negotiation.Offer{APIVersions: api.APIVersions(), Contract: api.Contract(), Supports: n.features(), Limits: a.Limits()}
+	return negotiation.Offer{APIVersions: api.APIVersions(), Contract: api.Contract(), Supports: features(), Limits: a.Limits()}
 }
 
 // ownNodes returns this cluster's members as entries of the list of peers. Their reachability is taken from gossip.
@@ -137,7 +134,7 @@ func (n *Node) ownNodes() []registry.Peer {
 			continue
 		}
 		self := m.StackID == n.dir.id.StackID
-		theirs := offer // a member of an earlier release doesn't say
+		theirs := offer // until the member has told its own
 		if known, ok := n.cluster.capabilities.of(m.StackID); ok {
 			theirs = known.offer
 		}
@@ -256,16 +253,8 @@ func (n *Node) nodeNames() []string {
 	return out
 }
 
-// followsCAs reports whether this cluster follows a peer that replaces its CA.
-func (n *Node) followsCAs() bool {
-	return feature.CAReplacement.In(n.cluster.members.Load().StoreVersion())
-}
-
 // peerCAs returns what peers are told about this organisation's CAs.
 func (n *Node) peerCAs() *registry.PeerCAs {
-	if !n.followsCAs() {
-		return nil
-	}
 	a := n.cluster.credentials.tls.Announce()
 	return &registry.PeerCAs{Bundle: string(a.Bundle), Endorsements: string(a.Endorsements)}
 }

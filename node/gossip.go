@@ -42,7 +42,7 @@ type gossipMeta struct {
 	API          string `json:"api"`
 	Contract     string `json:"contract"`
 	Version      string `json:"version"`
-	// Capabilities is their digest. It is "" while the node starts, and in earlier releases.
+	// Capabilities is their digest. It is "" while the node starts.
 	Capabilities string `json:"capabilities,omitempty"`
 }
 

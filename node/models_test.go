@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"encoding/json"
 	"strings"
 	"sync"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/fake/vendors"
@@ -85,60 +83,5 @@ func TestModels_Cluster(t *testing.T) {
 	}
 	if log.String() == "" || strings.Contains(log.String(), server.Key) {
 		t.Error("the key stands in a log, or there is none")
-	}
-}
-
-// While the store's version is too low, nothing is stored that would need runs that wait, and the refusal names who is behind.
-func TestWaiting_OldStore(t *testing.T) {
-	t.Parallel()
-	c := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = 2 })
-	ctx, admin := t.Context(), c.Node(0).Client()
-	config := json.RawMessage(`{"url":"https://shop.example/refund"}`)
-	limited := client.TenantCreate{ID: "tnt_small"}
-	limited.Quotas.MaxWaitingRuns = client.Some(new(int64(1)))
-	for what, try := range map[string]func() error{
-		"an agent that asks": func() error {
-			_, err := admin.PutAgent(ctx, "agt_desk", client.Agent{Name: "Desk", ToolIDs: []string{"tool.ask"}})
-			return err
-		},
-		"a tool with approval": func() error {
-			_, err := admin.PutTool(ctx, "tool.refund", client.Tool{Kind: "http", Approval: "always", Config: config})
-			return err
-		},
-		"a run with approval": func() error {
-			_, err := admin.CreateRun(ctx, "agt_desk", client.RunCreate{Input: client.Text{Text: "x"}, Tooling: &client.Tooling{RequireApproval: []string{"tool.echo"}}})
-			return err
-		},
-		"a run with more time": func() error {
-			_, err := admin.CreateRun(ctx, "agt_desk", client.RunCreate{Input: client.Text{Text: "x"}, Options: &client.RunOptions{MaxWaitMS: 1}})
-			return err
-		},
-		"a limit": func() error {
-			_, err := admin.CreateTenant(ctx, limited)
-			return err
-		},
-	} {
-		if err := try(); !fault.Is(err, fault.UnsupportedCapability) || !strings.Contains(err.Error(), c.Node(0).Name) {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
-	if _, err := admin.PutAgent(ctx, "agt_desk", client.Agent{Name: "Desk", ToolIDs: []string{"tool.echo"}}); err != nil {
-		t.Error(err)
-	}
-	demo := client.TenantCreate{ID: "tnt_plan"}
-	demo.PlanTier = client.Some("demo")
-	if v, err := admin.CreateTenant(ctx, demo); err != nil || v.Quotas.MaxWaitingRuns != nil {
-		t.Errorf("a limit that came with a plan: %+v, %v", v, err)
-	}
-}
-
-// While the store's version is too low, connecting is refused before the server is asked.
-func TestModels_OldStore(t *testing.T) {
-	t.Parallel()
-	server := vendors.Start(t, "vllm")
-	c := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = 1 })
-	_, err := c.Node(0).Client().PutBackend(t.Context(), "local", client.BackendPut{URL: server.URL, Key: &server.Key}, nil)
-	if !fault.Is(err, fault.UnsupportedCapability) || !strings.Contains(err.Error(), c.Node(0).Name) {
-		t.Errorf("%v", err)
 	}
 }

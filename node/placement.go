@@ -1,60 +1,44 @@
 package node
 
 import (
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/breaker"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
-// gatedFeatures returns the negotiated features that every member of the cluster must support,
-// because a peer may send its next request to any of them.
-func gatedFeatures() map[string]feature.Feature {
-	return map[string]feature.Feature{
-		"approve_all":    feature.ApproveAllTools,
-		"buyer_faults":   feature.BuyerFaults,
-		"chat_input":     feature.AgentModels,
-		"check":          feature.PeerChecks,
-		"tunnel":         feature.Tunnels,
-		"introductions":  feature.Introductions,
-		"reattach":       feature.Reattachment,
-		"offers":         feature.Offers,
-		"input_files":    feature.RemoteFiles,
-		"output_schema":  feature.RemoteSchemas,
-		"receipts":       feature.Receipts,
-		"refined_fees":   feature.RefinedFees,
-		"run_limits":     feature.RunLimits,
-		"run_resume":     feature.ResumedRuns,
-		"settlement":     feature.Settlement,
-		"subcontracting": feature.Subcontracting,
-		"time_limits":    feature.TimeLimits,
-		"unknown_events": feature.UnknownEvents,
-
-		"edited_approvals": feature.EditedApprovals,
-	}
-}
-
-// features returns what this node supports at the moment, by the names used in negotiation.
-func (n *Node) features() map[string]bool {
-	supports := map[string]bool{
+// features returns what this node supports, by the names used in negotiation.
+func features() map[string]bool {
+	return map[string]bool{
+		"approve_all":      true,
+		"buyer_faults":     true,
+		"chat_input":       true,
+		"check":            true,
+		"edited_approvals": true,
 		"events_ingest":    true,
 		"events_stream":    true,
 		"final_ack":        true,
 		"forward_stream":   true,
+		"input_files":      true,
 		"input_messages":   true,
+		"introductions":    true,
+		"offers":           true,
 		"origin_run_ids":   true,
+		"output_schema":    true,
+		"reattach":         true,
+		"receipts":         true,
+		"refined_fees":     true,
+		"run_limits":       true,
+		"run_resume":       true,
 		"run_waiting":      true,
 		"runs_forward":     true,
+		"settlement":       true,
+		"subcontracting":   true,
 		"tenant_isolation": true,
+		"time_limits":      true,
 		"tool_hosting":     false,
+		"tunnel":           true,
+		"unknown_events":   true,
 	}
-	version := n.cluster.members.Load().StoreVersion()
-	for name, gate := range gatedFeatures() {
-		if gate.In(version) {
-			supports[name] = true
-		}
-	}
-	return supports
 }
 
 // newPlacer returns what decides where runs are executed, and the monitor from which it learns how they end.
@@ -67,7 +51,7 @@ func (n *Node) newPlacer() (*placement.Placer, *breaker.Monitor) {
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
 		Unmet:   n.federation.peers.Unmet,
 		Confirm: n.federation.peers.Confirm, AwaitPeers: n.federation.peers.AwaitLoaded,
-		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: n.features,
+		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: features,
 		LedgerStopped: n.w.ledger.Stopped, Local: n.cluster.peerings, LocalNodes: n.federation.local.Nodes,
 	})
 	return placer, monitor

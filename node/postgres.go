@@ -12,7 +12,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/postgres"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -155,9 +154,6 @@ func (n *Node) describePostgres(ctx context.Context, d *cluster.Description, mem
 	d.PostgresCopy = s
 
 	warn := func(format string, args ...any) { d.Warnings = append(d.Warnings, fmt.Sprintf(format, args...)) }
-	if s.Backfill == feed.BackfillWaiting && !feature.Backfill.In(d.StoreVersion) {
-		warn("The backfill to PostgreSQL begins after 'agentos cluster finalize'. Until then, retention deletes no runs.")
-	}
 	if leader == nil && leaderResponds {
 		warn("The leader lacks --postgres-url-file, so nothing is copied to PostgreSQL.")
 	}

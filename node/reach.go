@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/cluster"
@@ -67,7 +66,6 @@ func (n *Node) newTunnelServer() *tunnel.Server {
 	return tunnel.NewServer(tunnel.ServerOptions{
 		Peerings:  c.peerings,
 		ClusterID: n.dir.id.ClusterID,
-		Enabled:   func() bool { return feature.Tunnels.In(c.members.Load().StoreVersion()) },
 		Members: func() (others []string) {
 			alive := n.heard()
 			for _, m := range c.members.Load().Members() {

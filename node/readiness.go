@@ -3,9 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/storage"
 )
 
 // dependencies returns the state of everything that readiness depends on. It reads from memory only: a request for
@@ -52,18 +50,4 @@ func (n *Node) unmetDependencies() map[string]string {
 		}
 	}
 	return unmet
-}
-
-// registered returns the members that have a session, according to this node's replica.
-func (n *Node) registered(ctx context.Context) (map[string]bool, error) {
-	members := make(map[string]bool)
-	err := n.w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
-		return queue.EachSession(r, func(s *queue.Session) bool {
-			if !s.Ended {
-				members[s.StackID] = true
-			}
-			return true
-		})
-	})
-	return members, err
 }

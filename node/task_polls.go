@@ -86,7 +86,7 @@ func (a clusterAgents) askOthers(ctx context.Context, q taskRequest) *taskRespon
 
 	for _, name := range others[:min(len(others), run.MaxMoves)] {
 		answer, err := a.n.callMember(ctx, name, cluster.Request{Task: raw})
-		if err != nil { // as from a member of an earlier release
+		if err != nil {
 			continue
 		}
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 )
 
@@ -23,27 +22,16 @@ func TestRequireApproval_AllTools(t *testing.T) {
 	req.Tooling = &client.Tooling{ApproveAll: true}
 	for name, c := range map[string]struct {
 		journal string
-		version int
 		want    fault.Code // "" for a run that waits
 	}{
-		"full journal":     {"full", 0, ""},
-		"withheld journal": {"withheld", 0, fault.InvalidRequest},
-		"older store":      {"full", 14, fault.UnsupportedCapability},
+		"full journal":     {"full", ""},
+		"withheld journal": {"withheld", fault.InvalidRequest},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := newMarket(t, func(o *node.Options) { o.StoreVersion = c.version })
+			m := newMarket(t)
 			result(m.seller.PutAgent(t.Context(), "agt_pay", client.Agent{ToolIDs: []string{"tool.echo"}}))(t)
 			m.sell(t, client.NewOffer{AgentID: "agt_pay", Journal: c.journal})
-			if c.want == fault.UnsupportedCapability {
-				m.order(t, "agt_pay", input("hi")) // the buyer knows the agent
-				for side, at := range map[string]*client.Client{"buyer": m.buyer, "seller": m.seller} {
-					if _, err := at.CreateRun(t.Context(), "agt_pay", req); !client.Is(err, c.want) {
-						t.Errorf("at the %s: got %v, want %s", side, err, c.want)
-					}
-				}
-				return
-			}
 			r := awaitRun(t, m.buyer, m.order(t, "agt_pay", req), settled)
 			if c.want == "" && ended(r) || c.want != "" && (r.Error == nil || r.Error.Code != c.want) {
 				t.Errorf("got %s, want the error %q", result(json.Marshal(r))(t), c.want)

@@ -7,9 +7,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 )
 
@@ -206,20 +204,4 @@ func (b toolBuyer) removal(t *testing.T) {
 
 	result(c.PutRoute(t.Context(), route.ID, *route))(t)
 	wantWarning("no longer withholds the client's tools")
-}
-
-// A member of an earlier release would send the tools.
-func TestRoute_NoClientToolsOldStore(t *testing.T) {
-	t.Parallel()
-	admin := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = 19 }).Node(0).Client()
-
-	route := client.Route{Targets: []client.RouteTarget{{Organization: "globex"}}, NoClientTools: true}
-	if _, err := admin.PutRoute(t.Context(), "rte_x", route); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("a route: got %v, want unsupported_capability", err)
-	}
-
-	_, err := admin.UseOffer(t.Context(), "globex", "agt_shop", client.OfferUse{NoClientTools: true})
-	if !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("an offer: got %v, want unsupported_capability", err)
-	}
 }

@@ -12,11 +12,9 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/tests/fake/mcpserver"
-	"github.com/nexixai/agentos/tests/form"
 )
 
 // loopingModel always calls a tool. Before that, it writes what follows the colon in the user's message.
@@ -47,11 +45,11 @@ func (*loopingModel) Chat(_ context.Context, _ string, req *model.ChatRequest, s
 type feeOutcome struct{ owed, counted float64 }
 
 // newFailingShop returns a shop whose agents fail, and the server of agt_mcp.
-func newFailingShop(t *testing.T, configure ...func(*node.Options)) (*shop, *mcpserver.Server) {
-	s := newShop(t, append(configure, func(o *node.Options) {
+func newFailingShop(t *testing.T) (*shop, *mcpserver.Server) {
+	s := newShop(t, func(o *node.Options) {
 		o.Providers = []model.Provider{new(loopingModel)}
 		o.ToolNetworks = []string{"127.0.0.1"}
-	})...)
+	})
 	const looping = `"model_ref":"openai/gpt-4o","tool_ids":["tool.echo"],"run_defaults":{"max_steps":2}`
 	s.put(t, "agt_loops", looping)
 
@@ -96,18 +94,12 @@ func (s *shop) sellStreamed(t *testing.T, customerID, agentID, journal string) t
 	})
 }
 
-// A fee is due for released text and for a rejected input. The long form also checks that a cluster
-// keeps the former rules until it is finalised.
+// A fee is due for released text and for a rejected input.
 //
 // Requirements: P8, P11.
 func TestRefinedFees(t *testing.T) {
 	t.Parallel()
-	today, server := newFailingShop(t)
-
-	var former *shop
-	if form.Long() {
-		former, _ = newFailingShop(t, func(o *node.Options) { o.StoreVersion = int(feature.RefinedFees) - 1 })
-	}
+	s, server := newFailingShop(t)
 
 	var free feeOutcome
 	owed := feeOutcome{owed: 0.25, counted: 0.25}
@@ -115,47 +107,40 @@ func TestRefinedFees(t *testing.T) {
 	for name, c := range map[string]struct {
 		agentID, text, journal string
 		noDeltas               bool
-		want, formerly         feeOutcome
+		want                   feeOutcome
 	}{
-		"only_calls":     {agentID: "agt_loops", text: "say:", want: counted, formerly: owed},
-		"white_space":    {agentID: "agt_loops", text: "say:\n\n", want: counted, formerly: owed},
-		"text":           {agentID: "agt_loops", text: "say:Yes.", want: owed, formerly: owed},
-		"unsent_text":    {agentID: "agt_loops", text: "say:Yes.", noDeltas: true, want: counted, formerly: owed},
-		"journaled_text": {agentID: "agt_loops", text: "say:Yes.", journal: "full", noDeltas: true, want: owed, formerly: owed},
-		"suppliers_text": {agentID: "agt_streamed", text: "say:Yes.", want: owed, formerly: owed},
-		"withheld_text":  {agentID: "agt_withheld", text: "say:Yes.", want: counted, formerly: owed},
-		"401":            {agentID: "agt_401", text: "{}", want: free, formerly: free},
-		"402":            {agentID: "agt_402", text: "{}", want: counted, formerly: owed},
-		"405":            {agentID: "agt_405", text: "{}", want: counted, formerly: owed},
-		"422":            {agentID: "agt_422", text: "{}", want: owed, formerly: owed},
-		"childs_401":     {agentID: "agt_parent401", text: `{"text":"{}"}`, want: free, formerly: free},
-		"childs_402":     {agentID: "agt_parent402", text: `{"text":"{}"}`, want: counted, formerly: owed},
-		"isError":        {agentID: "agt_mcp", text: "{}", want: counted, formerly: free},
+		"only_calls":     {agentID: "agt_loops", text: "say:", want: counted},
+		"white_space":    {agentID: "agt_loops", text: "say:\n\n", want: counted},
+		"text":           {agentID: "agt_loops", text: "say:Yes.", want: owed},
+		"unsent_text":    {agentID: "agt_loops", text: "say:Yes.", noDeltas: true, want: counted},
+		"journaled_text": {agentID: "agt_loops", text: "say:Yes.", journal: "full", noDeltas: true, want: owed},
+		"suppliers_text": {agentID: "agt_streamed", text: "say:Yes.", want: owed},
+		"withheld_text":  {agentID: "agt_withheld", text: "say:Yes.", want: counted},
+		"401":            {agentID: "agt_401", text: "{}", want: free},
+		"402":            {agentID: "agt_402", text: "{}", want: counted},
+		"405":            {agentID: "agt_405", text: "{}", want: counted},
+		"422":            {agentID: "agt_422", text: "{}", want: owed},
+		"childs_401":     {agentID: "agt_parent401", text: `{"text":"{}"}`, want: free},
+		"childs_402":     {agentID: "agt_parent402", text: `{"text":"{}"}`, want: counted},
+		"isError":        {agentID: "agt_mcp", text: "{}", want: counted},
 	} {
 		t.Run(name, func(t *testing.T) {
 			req := input(c.text)
 			req.Options = &client.RunOptions{StreamEvents: new(!c.noDeltas)}
 
-			wanted := map[*shop]feeOutcome{today: c.want}
-			if former != nil {
-				wanted[former] = c.formerly
-			}
+			customer := s.sellStreamed(t, "tnt_"+name, c.agentID, c.journal)
+			r := customer.run(t, c.agentID, req)
+			budget := result(s.GetPeering(t.Context(), customer.tenantID))(t).Budgets[0]
 
-			for s, want := range wanted {
-				customer := s.sellStreamed(t, "tnt_"+name, c.agentID, c.journal)
-				r := customer.run(t, c.agentID, req)
-				budget := result(s.GetPeering(t.Context(), customer.tenantID))(t).Budgets[0]
-
-				got := feeOutcome{owed: r.Usage.CostUSD, counted: budget.Spent}
-				if r.Status != "failed" || got != want {
-					t.Errorf("finalised %v: got %+v with the error %+v, want a failure and %+v", s == today, got, r.Error, want)
-				}
+			got := feeOutcome{owed: r.Usage.CostUSD, counted: budget.Spent}
+			if r.Status != "failed" || got != c.want {
+				t.Errorf("got %+v with the error %+v, want a failure and %+v", got, r.Error, c.want)
 			}
 		})
 	}
 
 	t.Run("the budget bounds free calls", func(t *testing.T) {
-		customer := today.sellStreamed(t, "tnt_guessing", "agt_mcp", "")
+		customer := s.sellStreamed(t, "tnt_guessing", "agt_mcp", "")
 		before := server.Calls()
 
 		for _, code := range []fault.Code{fault.Unavailable, fault.Unavailable, fault.QuotaExceeded} {

@@ -3,13 +3,10 @@ package nodetest_test
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
@@ -20,10 +17,10 @@ type echoSale struct {
 	seller, peer, customer *market
 }
 
-func newEchoSale(t *testing.T, echo *a2aserver.Echo, configure ...func(*node.Options)) *echoSale {
+func newEchoSale(t *testing.T, echo *a2aserver.Echo) *echoSale {
 	network := nodetest.NewNetwork(t)
 	acme := network.NewOrg("acme", 1)
-	globex := network.NewOrg("globex", 1, append(configure, loopbackTools)...)
+	globex := network.NewOrg("globex", 1, loopbackTools)
 	seller := &shop{trader: traderAt(t, globex, "globex", tenant), node: globex.Node(0)}
 	pair(t, acme.Node(0), seller.node)
 
@@ -105,18 +102,6 @@ func TestFrameworks_Resources(t *testing.T) {
 
 	if all := strings.Join(echo.Resources(), " "); strings.Contains(all, "tnt_") || strings.Contains(all, "globex") {
 		t.Errorf("got the resources %s, want opaque ones", all)
-	}
-}
-
-// A member of an earlier release would continue a context without its resource.
-func TestFrameworks_ResourcesOldStore(t *testing.T) {
-	t.Parallel()
-	echo := &a2aserver.Echo{Memory: a2aserver.ByResource}
-	s := newEchoSale(t, echo, func(o *node.Options) { o.StoreVersion = int(feature.BuyerResources) - 1 })
-
-	s.peer.say(t, "cnv_a", "hello")
-	if got := echo.Resources(); !slices.Equal(got, []string{""}) {
-		t.Errorf("got the resources %q, want one message without", got)
 	}
 }
 

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 )
 
@@ -56,15 +54,4 @@ func TestRoute_HeldRunsEnd(t *testing.T) {
 	}
 	pair(t, acme, reinstalled)
 	wantFailure(unlimited, "peering_revoked")
-}
-
-// A leader of an earlier release would drop max_hold_ms.
-func TestRoute_MaxHoldOldStore(t *testing.T) {
-	t.Parallel()
-	admin := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = 18 }).Node(0).Client()
-
-	route := client.Route{Targets: []client.RouteTarget{{Organization: "globex"}}, MaxHoldMS: 5000}
-	if _, err := admin.PutRoute(t.Context(), "rte_x", route); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("got %v, want unsupported_capability", err)
-	}
 }

@@ -1,8 +1,6 @@
 package nodetest_test
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -16,65 +14,42 @@ import (
 	"github.com/nexixai/agentos/tests/form"
 )
 
-// newUpgradingShop returns a shop at store version 19, and a function that finalises its upgrade.
-func newUpgradingShop(t *testing.T, workers int) (s *shop, upgrade func()) {
-	version := 19
-	s = newShop(t, func(o *node.Options) {
-		o.StoreVersion = version
-		o.FinalizeAfter = time.Hour
-		o.Workers = workers
-	})
-	s.put(t, "agt_plain", `"name":"Plain"`)
-
-	return s, func() {
-		version = 20
-		s.node.Restart()
-		eventually(t, time.Minute, func(ctx context.Context) error {
-			seen, err := s.node.Client().FinalizeUpgrade(ctx)
-			if err == nil && seen.StoreVersion != version {
-				err = fmt.Errorf("the store has version %d", seen.StoreVersion)
-			}
-			return err
-		})
-	}
-}
-
 func (s *shop) addPrincipal(t *testing.T, tenantID, principalID, role string) trader {
 	t.Helper()
 	key := result(s.IssueKey(t.Context(), tenantID, client.KeyCreate{PrincipalID: principalID, Roles: []string{role}}))(t)
 	return s.withKey(t, tenantID, key.Secret)
 }
 
-// TestPrincipals_AcrossUpgrade checks that the filter finds runs from before and after the index began,
-// on pages of any size, and that keys record their issuer only after the upgrade.
-func TestPrincipals_AcrossUpgrade(t *testing.T) {
+// TestPrincipals_Filter checks that the filter finds a principal's runs on pages of any size, and that
+// keys record who has issued and rotated them.
+func TestPrincipals_Filter(t *testing.T) {
 	t.Parallel()
-	s, upgrade := newUpgradingShop(t, 8)
+	s := newShop(t)
+	s.put(t, "agt_plain", `"name":"Plain"`)
 	ann := s.addPrincipal(t, tenant, "usr_ann", "tenant_admin")
 	other := s.addPrincipal(t, tenant, "usr_ann2", "tenant_user")
 
 	var want []string
-	work := func() *client.Key {
-		for range 2 {
-			want = slices.Insert(want, 0, ann.run(t, "agt_plain", input("hello")).ID)
-			other.run(t, "agt_plain", client.RunCreate{Input: client.Text{Text: "hello"}, Context: &client.RunContext{UserID: "usr_ann"}})
-		}
+	for range 4 {
+		want = slices.Insert(want, 0, ann.run(t, "agt_plain", input("hello")).ID)
+		other.run(t, "agt_plain", client.RunCreate{Input: client.Text{Text: "hello"}, Context: &client.RunContext{UserID: "usr_ann"}})
+	}
 
-		for _, filter := range []client.RunFilter{{PrincipalID: "usr_ann"}, {PrincipalID: "usr_ann", AgentID: "agt_plain"}} {
-			for _, size := range []int{1, 50} {
-				if got := listRunIDs(t, ann.Client, filter, size); !slices.Equal(got, want) {
-					t.Errorf("%+v on pages of %d: got %v, want %v", filter, size, got, want)
-				}
+	for _, filter := range []client.RunFilter{{PrincipalID: "usr_ann"}, {PrincipalID: "usr_ann", AgentID: "agt_plain"}} {
+		for _, size := range []int{1, 50} {
+			if got := listRunIDs(t, ann.Client, filter, size); !slices.Equal(got, want) {
+				t.Errorf("%+v on pages of %d: got %v, want %v", filter, size, got, want)
 			}
 		}
-		return result(ann.IssueKey(t.Context(), tenant, client.KeyCreate{PrincipalID: "svc_x"}))(t)
 	}
 
-	old := work()
-	upgrade()
-	if recent := work(); old.IssuedBy != "" || recent.IssuedBy != "usr_ann" {
-		t.Errorf("got the issuers %q and %q, want none before the upgrade, and usr_ann after it", old.IssuedBy, recent.IssuedBy)
+	issued := result(ann.IssueKey(t.Context(), tenant, client.KeyCreate{PrincipalID: "svc_x"}))(t)
+	if issued.IssuedBy != "usr_ann" {
+		t.Errorf("got the issuer %q, want usr_ann", issued.IssuedBy)
 	}
+
+	// Ann has only rotated this key, so it isn't listed as one that she has issued.
+	old := result(s.IssueKey(t.Context(), tenant, client.KeyCreate{PrincipalID: "svc_y"}))(t)
 
 	// Whoever has rotated a key is named for as long as the secret that they got is valid.
 	result(ann.RotateKey(t.Context(), tenant, old.ID, 0))(t)
@@ -140,37 +115,23 @@ func TestTrends_Owed(t *testing.T) {
 }
 
 // TestPrincipals_FirstPage measures the first page of 100,000 runs. With its index, the filter by principal
-// must keep up with the filter by user. Over runs of an earlier release, it must keep up with the slowest
-// filter that has no index.
+// must keep up with the filter by user.
 func TestPrincipals_FirstPage(t *testing.T) {
 	form.RequireLong(t)
-	for _, stored := range []string{"now", "earlier"} {
-		t.Run(stored, func(t *testing.T) {
-			s, upgrade := newUpgradingShop(t, 1)
-			if stored == "now" {
-				upgrade()
-			}
-			result(s.PutQuotas(t.Context(), tenant, client.Quotas{}))(t)
-			s.createMany(t, "usr_rare", 50) // the oldest runs
-			s.createMany(t, "usr_busy", 100_000)
-			if stored == "earlier" {
-				upgrade()
-				s.createMany(t, "usr_late", 1)
-			}
+	s := newShop(t, func(o *node.Options) { o.Workers = 1 })
+	s.put(t, "agt_plain", `"name":"Plain"`)
+	result(s.PutQuotas(t.Context(), tenant, client.Quotas{}))(t)
+	s.createMany(t, "usr_rare", 50) // the oldest runs
+	s.createMany(t, "usr_busy", 100_000)
 
-			took := s.timeFirstPages(t, map[string]client.RunFilter{
-				"rare principal": {PrincipalID: "usr_rare"}, "busy principal": {PrincipalID: "usr_busy"},
-				"rare user": {UserID: "usr_rare"}, "busy user": {UserID: "usr_busy"}, "agent": {AgentID: "agt_plain"},
-				"buyer": {ForwardedFrom: "acme"}, "failed calls": {FailedCalls: true}, "search": {Search: "usr_rare"},
-			})
-			bound := max(took["rare user"], took["busy user"], took["agent"])
-			if stored == "earlier" {
-				bound = max(took["buyer"], took["failed calls"], took["search"])
-			}
-			if got := max(took["rare principal"], took["busy principal"]); got > bound*5/4 { // a quarter for noise
-				t.Errorf("got %v, want at most %v", got, bound)
-			}
-		})
+	took := s.timeFirstPages(t, map[string]client.RunFilter{
+		"rare principal": {PrincipalID: "usr_rare"}, "busy principal": {PrincipalID: "usr_busy"},
+		"rare user": {UserID: "usr_rare"}, "busy user": {UserID: "usr_busy"}, "agent": {AgentID: "agt_plain"},
+		"buyer": {ForwardedFrom: "acme"}, "failed calls": {FailedCalls: true}, "search": {Search: "usr_rare"},
+	})
+	bound := max(took["rare user"], took["busy user"], took["agent"])
+	if got := max(took["rare principal"], took["busy principal"]); got > bound*5/4 { // a quarter for noise
+		t.Errorf("got %v, want at most %v", got, bound)
 	}
 }
 

@@ -1,14 +1,10 @@
 package nodetest_test
 
 import (
-	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/node"
 )
 
 const partnerMemory = kvTools + `,"memory_owner":"partner"`
@@ -120,36 +116,6 @@ func TestPrivateMemory_NarrowedGrant(t *testing.T) {
 	s.offerAgain(t, intact, "agt_front", false)
 	customer.wantAnswer(t, "agt_clerk", getNote, "lacks the scope memory:read", true)
 	wantMemory(t, intact, true)
-}
-
-// An earlier leader would not record that a grant was narrowed, so the scopes decide until the upgrade.
-// That gives private memory to the customers whose grants were never changed.
-func TestPrivateMemory_OlderStore(t *testing.T) {
-	t.Parallel()
-	version := int(feature.PrivateMemory) - 1
-	s := newShop(t, func(o *node.Options) { o.StoreVersion = version })
-	s.putFront(t, partnerMemory)
-	customer := s.addCustomer(t, "tnt_c1", "agt_front")
-	wantMemory(t, customer, false)
-
-	offer := s.offerAgain(t, customer, "agt_front", true)
-	wantMemory(t, customer, true)
-
-	s.setScopes(t, offer, "runs:cancel")
-	s.offerAgain(t, customer, "agt_front", true)
-	wantMemory(t, customer, false)
-
-	untouched := s.addCustomer(t, "tnt_untouched", "agt_front")
-	s.offerAgain(t, untouched, "agt_front", false)
-
-	version++
-	s.node.Restart()
-	eventually(t, time.Minute, func(ctx context.Context) error {
-		_, err := s.node.Client().FinalizeUpgrade(ctx)
-		return err
-	})
-	wantMemory(t, untouched, true)
-	wantMemory(t, customer, false)
 }
 
 // Another organisation gets private memory like a customer, unless its grant was made by hand.

@@ -8,9 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/form"
 )
@@ -172,22 +170,6 @@ func (s *shop) optsIn(t *testing.T, supplier trader, agentID string) {
 			t.Errorf("got pseudonymous %v, want %v", got, step.hidden)
 		}
 		early.wantNote(t, agentID, "ann", !step.hidden)
-	}
-}
-
-// Members of an earlier release would send other names for the same customer.
-func TestPseudonyms_BeforeFinalizing(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, func(o *node.Options) { o.StoreVersion = int(feature.Pseudonyms) - 1 })
-	s.put(t, "agt_plain", "")
-
-	offer := client.NewOffer{AgentID: "agt_plain", CustomerID: "tnt_early", Terms: &client.Terms{Subcontracts: true}}
-	s.sellTo(t, offer)
-	s.wantWarning(t, "suppliers see the id of the customer tnt_early", true)
-
-	offer.Pseudonymous = new(true)
-	if _, err := s.AddOffer(t.Context(), offer); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("got %v, want unsupported_capability", err)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/form"
 )
@@ -400,20 +399,4 @@ func (b restoringBuyer) sizes(t *testing.T) {
 
 	tooLarge := strings.Repeat(name, 2500)
 	b.turn(t, "agt_full", "cnv_sizes", "/say "+tooLarge, tooLarge)
-}
-
-// A member of an earlier release would drop the option.
-func TestRestoreValues_OldStore(t *testing.T) {
-	t.Parallel()
-	admin := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = 19 }).Node(0).Client()
-
-	route := client.Route{Targets: []client.RouteTarget{{Organization: "globex"}}, RestoreValues: true}
-	if _, err := admin.PutRoute(t.Context(), "rte_x", route); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("a route: got %v, want unsupported_capability", err)
-	}
-
-	_, err := admin.UseOffer(t.Context(), "globex", "agt_shop", client.OfferUse{RestoreValues: true})
-	if !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("an offer: got %v, want unsupported_capability", err)
-	}
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 )
 
@@ -264,19 +263,5 @@ func TestResume_WorkerTool(t *testing.T) {
 	resumed := awaitRun(t, c.Client, c.resume(t, source.ID, nil).ID, settled)
 	if want := source.Waiting.Calls[0].ID; ended(resumed) || resumed.Waiting.Calls[0].ID != want {
 		t.Errorf("got the error %+v and the wait %+v, want a wait for %s", resumed.Error, resumed.Waiting, want)
-	}
-}
-
-// A member or a peer of an earlier release would start the run over.
-func TestResume_OlderStore(t *testing.T) {
-	t.Parallel()
-	m := newMarket(t, loopbackTools, func(o *node.Options) { o.StoreVersion = 17 })
-	newBank(t, m.seller)
-	m.sell(t, client.NewOffer{AgentID: "agt_pay", Journal: "full"})
-	awaitRun(t, m.buyer, m.order(t, "agt_pay", input("hi")), ended)
-	for name, c := range map[string]resumer{"local": {m.seller}, "forwarded": {m.buyer}} {
-		if _, err := c.ResumeRun(t.Context(), c.create(t, payments(2, name)).ID, nil); !client.Is(err, fault.UnsupportedCapability) {
-			t.Errorf("%s: got %v, want unsupported_capability", name, err)
-		}
 	}
 }

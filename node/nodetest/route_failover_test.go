@@ -6,9 +6,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/node/nodetest"
 )
 
 // A target that is added without a limit must not receive the runs that the others may not have.
@@ -69,24 +66,6 @@ func TestRoute_InheritedClass(t *testing.T) {
 	_, err := m.buyer.UseOffer(ctx, "globex", "agt_sold", client.OfferUse{OnFailure: "replace"})
 	if err == nil || !strings.Contains(err.Error(), "--repeatable") {
 		t.Errorf("replace for an offer that isn't repeatable: got %v, want a refusal", err)
-	}
-}
-
-// A member of an earlier release would drop the options, which is harmless only if they are off.
-func TestRoute_FailoverOldStore(t *testing.T) {
-	t.Parallel()
-	admin := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = int(feature.RouteFailover) - 1 }).Node(0).Client()
-	targets := []client.RouteTarget{{Organization: "globex"}}
-
-	for _, route := range []client.Route{{Targets: targets, OnFailure: "avoid"}, {Targets: targets, Sticky: "user"}} {
-		if _, err := admin.PutRoute(t.Context(), "rte_x", route); !fault.Is(err, fault.UnsupportedCapability) {
-			t.Errorf("%+v: got %v, want unsupported_capability", route, err)
-		}
-	}
-
-	off := client.Route{Targets: targets, OnFailure: "none", Sticky: "principal", SlowAfterMS: new(int64(0))}
-	if got := result(admin.PutRoute(t.Context(), "rte_x", off))(t); got.OnFailure != "" || got.Sticky != "" || got.SlowAfterMS != nil {
-		t.Errorf("got %+v, want a route without the options", got)
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 )
 
@@ -15,7 +13,6 @@ import (
 // memory for each partner, and calls another agent.
 type library struct {
 	buyer, seller trader
-	cluster       *nodetest.Cluster // the seller's
 }
 
 const (
@@ -25,11 +22,11 @@ const (
 	findDiscount = `/call tool.contracts {"query":"discount"}`
 )
 
-func newLibrary(t *testing.T, configure ...func(*node.Options)) *library {
+func newLibrary(t *testing.T) *library {
 	network := nodetest.NewNetwork(t)
-	acme, globex := network.NewOrg("acme", 1), network.NewOrg("globex", 1, configure...)
+	acme, globex := network.NewOrg("acme", 1), network.NewOrg("globex", 1)
 	pair(t, acme.Node(0), globex.Node(0))
-	l := &library{traderAt(t, acme, "acme", tenant), traderAt(t, globex, "globex", tenant), globex}
+	l := &library{traderAt(t, acme, "acme", tenant), traderAt(t, globex, "globex", tenant)}
 	l.seller.remember(t, "manual", "press the red button")
 	l.seller.remember(t, "contracts", "a secret discount")
 	l.seller.remember(t, "kv", "a secret margin")
@@ -78,26 +75,4 @@ func TestSharedMemory(t *testing.T) {
 	if err := l.seller.offer(t, l.buyer, libraryAgent, shares+`,"end_sharing":true`); !fault.Is(err, fault.InvalidRequest) {
 		t.Errorf("sharing and ending at once: got %v, want invalid_request", err)
 	}
-}
-
-// The upgrade records the namespaces that an offer uses. What an earlier leader would drop is refused
-// until then.
-//
-// Requirements: N5, P5.
-func TestSharedMemory_Upgrade(t *testing.T) {
-	t.Parallel()
-	version := int(feature.SharedNamespaces) - 1
-	l := newLibrary(t, func(o *node.Options) { o.StoreVersion = version })
-	for _, members := range []string{`"end_sharing":true`, `"fixed_schema":true`} {
-		if err := l.seller.offer(t, l.buyer, libraryAgent, members); !fault.Is(err, fault.UnsupportedCapability) {
-			t.Errorf("%s before the upgrade: got %v, want unsupported_capability", members, err)
-		}
-	}
-	l.buyer.wantAnswer(t, libraryAgent, findButton, "red button", true)
-	version++
-	l.cluster.Node(0).Restart()
-	l.cluster.WaitReady()
-	l.seller = traderAt(t, l.cluster, "globex", tenant)
-	result(l.seller.FinalizeUpgrade(t.Context()))(t)
-	l.wantNothingNew(t)
 }

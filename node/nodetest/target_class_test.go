@@ -7,10 +7,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
-	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // decoded returns the value that a JSON text describes.
@@ -153,24 +150,4 @@ func (c classes) byFallback(t *testing.T, class string) {
 	result(0, c.trusted.offer(t, c.buyer, agentID, `"terms":{"per_run_usd":1}`))(t)
 	r, err := c.buyer.CreateRun(t.Context(), agentID, classed(class, "hello"))
 	c.await(t, r, err)
-}
-
-// Restrictions that a member of an earlier release would ignore are refused until the upgrade is final.
-func TestRestrictions_OldStore(t *testing.T) {
-	t.Parallel()
-	server, ctx := vendors.Start(t, "vllm"), t.Context()
-	admin := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = 14 }).Node(0).Client()
-	route := decoded[client.Route](t, `{"targets":[{"organization":"globex","max_data_classification":"internal"}]}`)
-	if _, err := admin.PutRoute(ctx, "rte_x", route); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("a target's class: got %v, want unsupported_capability", err)
-	}
-	backend := decoded[client.BackendPut](t, `{"exclusive":true}`)
-	backend.URL, backend.Key = server.URL, &server.Key
-	if _, err := admin.PutBackend(ctx, "own", backend, []string{tenant}); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("an exclusive backend: got %v, want unsupported_capability", err)
-	}
-	stored := result(admin.PutBackend(ctx, "own", client.BackendPut{URL: server.URL, Key: &server.Key}, []string{tenant}))(t)
-	if got := string(result(json.Marshal(stored))(t)); strings.Contains(got, `"tenants"`) {
-		t.Errorf("got %s, want a backend without tenants", got)
-	}
 }

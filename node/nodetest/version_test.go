@@ -6,8 +6,15 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
+)
+
+// The store versions between which a cluster is upgraded node by node.
+const (
+	previousVersion = feature.Floor
+	nextVersion     = feature.Floor + 1
 )
 
 // awaitVersion waits until n reports that the store is at version want.
@@ -33,26 +40,28 @@ func awaitVersion(t *testing.T, n *nodetest.Node, want int) {
 // Requirements: N5.
 func TestNode_UpgradedInPlace(t *testing.T) {
 	t.Parallel()
-	version := 2
+	version := previousVersion
 	c := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = version })
 	n := c.Node(0)
-	awaitVersion(t, n, 2)
+	awaitVersion(t, n, previousVersion)
 	restart := func(to int) {
 		version = to
 		n.Restart()
 		c.WaitReady()
 	}
-	restart(3)
-	restart(2)
-	restart(3)
+	restart(nextVersion)
+	restart(previousVersion)
+	restart(nextVersion)
 	seen, err := n.Client().Cluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if u := seen.Upgrade; seen.StoreVersion != 2 || u == nil || u.Final || u.StoreVersion != 3 || len(u.Behind) > 0 || u.ReversibleUntil == nil || time.Until(*u.ReversibleUntil) < 23*time.Hour {
-		t.Errorf("after an upgrade from version 2 to 3: %+v, %+v", seen, u)
+	u := seen.Upgrade
+	if seen.StoreVersion != previousVersion || u == nil || u.Final || u.StoreVersion != nextVersion ||
+		len(u.Behind) > 0 || u.ReversibleUntil == nil || time.Until(*u.ReversibleUntil) < 23*time.Hour {
+		t.Errorf("after an upgrade to the next version: %+v, %+v", seen, u)
 	}
-	if seen, err = n.Client().FinalizeUpgrade(t.Context()); err != nil || seen.StoreVersion != 3 || !seen.Upgrade.Final {
+	if seen, err = n.Client().FinalizeUpgrade(t.Context()); err != nil || seen.StoreVersion != nextVersion || !seen.Upgrade.Final {
 		t.Fatalf("finalised: %+v, %v", seen, err)
 	}
 }
@@ -65,27 +74,27 @@ func TestCluster_RisesWhileApart(t *testing.T) {
 	t.Parallel()
 	var highest sync.Map // stack id → highest store version of its binary
 	c := nodetest.New(t, 3, func(o *node.Options) {
-		o.StoreVersion, o.FinalizeAfter = 1, time.Second
+		o.StoreVersion, o.FinalizeAfter = previousVersion, time.Second
 		if v, ok := highest.Load(o.StackID); ok {
 			o.StoreVersion = v.(int)
 		}
 	})
 	apart := c.Node(2)
 	for _, n := range []*nodetest.Node{apart, c.Node(0)} {
-		highest.Store(n.Name, 2)
+		highest.Store(n.Name, nextVersion)
 		n.Restart()
 		c.WaitReady()
 	}
-	awaitVersion(t, apart, 1)
+	awaitVersion(t, apart, previousVersion)
 	apart.Stop()
-	highest.Store(c.Node(1).Name, 2)
+	highest.Store(c.Node(1).Name, nextVersion)
 	c.Node(1).Restart()
-	awaitVersion(t, c.Node(0), 2)
+	awaitVersion(t, c.Node(0), nextVersion)
 
-	highest.Store(apart.Name, 1)
+	highest.Store(apart.Name, previousVersion)
 	apart.Isolate()
 	apart.Restart()
-	awaitVersion(t, apart, 1)
+	awaitVersion(t, apart, previousVersion)
 	c.Heal()
 	select {
 	case err := <-apart.Node().Failed():

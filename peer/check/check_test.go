@@ -64,15 +64,12 @@ func (g *globex) Probe(_ context.Context, to link.Target) ([]carrier.Step, []*x5
 	return []carrier.Step{{Name: carrier.MutualTLS, Address: to.Address}}, []*x509.Certificate{leaf}, nil
 }
 
-// members are this node, one of a released version, and one that is down.
+// members are this node, and one that is down.
 type members struct{}
 
-func (members) Names() []string { return []string{"a1", "released", "down"} }
+func (members) Names() []string { return []string{"a1", "down"} }
 
-func (members) Probe(_ context.Context, member string, _ check.ProbeRequest) ([]check.Step, error) {
-	if member == "released" {
-		return nil, fault.New(fault.UnsupportedCapability, "This node is of a version that does not know the request.")
-	}
+func (members) Probe(context.Context, string, check.ProbeRequest) ([]check.Step, error) {
 	return nil, io.EOF
 }
 
@@ -121,10 +118,10 @@ func TestCheck_silentPeer(t *testing.T) {
 		if err != nil || time.Since(began) >= 30*time.Second {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
-		const want = "peering=ok mutual_tls=ok expiry=failed cluster=ok clock=skipped released:member=skipped down:member=failed " +
+		const want = "peering=ok mutual_tls=ok expiry=failed cluster=ok clock=skipped down:member=failed " +
 			"way_back=failed version=ok features=ok routes=ok grants=ok terms=ok ledger=skipped " +
 			"forward=failed repeat=skipped resume=skipped cancel=skipped limit=skipped unknown_run=skipped"
-		if got := statuses(r); got != want || r.Passed != 8 || r.Failed != 4 || r.Skipped != 8 {
+		if got := statuses(r); got != want || r.Passed != 8 || r.Failed != 4 || r.Skipped != 7 {
 			t.Errorf("%d passed, %d failed, %d skipped: %s", r.Passed, r.Failed, r.Skipped, got)
 		}
 	})

@@ -102,9 +102,6 @@ func (c *Checker) probeAll(ctx context.Context, r ProbeRequest) []Step {
 		}
 		step := failed("member", "start the member, or remove it: agentos cluster remove "+member+" --yes-really",
 			"failed to query the member: %s", carrier.Reason(err))
-		if fault.Is(err, fault.UnsupportedCapability) {
-			step = skipped("the member's release does not support connectivity checks", step.Name)[0]
-		}
 		step.Member = member
 		return []Step{step}
 	})

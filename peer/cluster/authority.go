@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -83,8 +82,8 @@ func (m *Membership) RotateCA(ctx context.Context, by tenancy.Actor, force bool)
 
 // canRotate returns an error if the CA can't be replaced now.
 func canRotate(r storage.Reader, force bool) error {
-	if err := feature.CAReplacement.Require(r); err != nil || force {
-		return err
+	if force {
+		return nil
 	}
 	lost, err := registry.LosesPeers(r)
 	if err != nil || len(lost) == 0 {

@@ -37,7 +37,7 @@ func (t *Transport) process() *instance.Process {
 }
 
 // claim asks a member to admit this process before a connection whose protocol can't name it. A
-// member of an earlier release doesn't know the request, and admits every process.
+// member below the floor may not know the request, and then admits every process.
 func (t *Transport) claim(ctx context.Context, addr, stackID string, p Protocol) error {
 	if t.o.Claims == nil || p != Raft && p != Commands {
 		return nil
@@ -86,7 +86,7 @@ func (t *Transport) arbitrate(ctx context.Context, caller string, q *Request) (*
 		own := t.process()
 		own.Uptime = time.Since(claims.Started)
 		return &Response{Instance: own}, nil
-	case q.From == nil: // an earlier release
+	case q.From == nil: // a member below the floor
 		return nil, nil
 	}
 	holder, err := t.holders.Claim(ctx, caller, *q.From, func(ctx context.Context, last instance.Process) instance.Process {

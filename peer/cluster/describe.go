@@ -113,11 +113,6 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	}
 
 	found := diagnosis{self: own.StackID, states: states}
-	if m.o.Registered != nil && own.Leader != "" {
-		if registered, err := m.o.Registered(ctx); err == nil {
-			found.registered = registered
-		}
-	}
 	found.apply(d)
 	d.addWarnings(voters, own.Diverged, states)
 	d.Warnings = append(d.Warnings, eligibility.Warnings(m.setups(states))...)
@@ -253,8 +248,8 @@ func (m *Membership) lastKnown(stackID string) (status string, lastContactMS *in
 	return status, lastContactMS
 }
 
-// storeWarnings says what is wrong with a member's copy of the store. Members of earlier releases don't
-// notice a divergence themselves, so their hash is compared with this node's.
+// storeWarnings says what is wrong with a member's copy of the store. The member may not have noticed a
+// divergence yet, so its hash is also compared with this node's.
 func storeWarnings(st, own *Status) (warnings []string) {
 	switch {
 	case st.Diverged:
@@ -395,7 +390,7 @@ func (st *Status) room() (bytes int64, known bool) {
 	if st == nil {
 		return 0, false
 	}
-	return int64(st.DiskFreeBytes) - st.DiskFloorBytes, st.DiskFreeBytes > 0 // earlier releases report no floor
+	return int64(st.DiskFreeBytes) - st.DiskFloorBytes, st.DiskFreeBytes > 0
 }
 
 // UpgradeDescription says whether the members can return to an earlier release, and what an upgrade is waiting for.
@@ -426,11 +421,6 @@ func (m *Membership) describeUpgrade(u registry.Upgrade) UpgradeDescription {
 func (m *Membership) Finalize(ctx context.Context, by tenancy.Actor) (replayed bool, index uint64, err error) {
 	f := registry.Finalization{ID: id.New(id.Command), By: by.ForPlatform(), Request: registry.NewRequest(by)}
 	done, index, err := m.o.Commands.Finalize.Do(ctx, m.o.Store, id.New(id.Command), f)
-	if registry.OutdatedLeader(err) {
-		if u := m.o.Members.Upgrade(); len(u.Behind) > 0 {
-			err = u.Refusal()
-		}
-	}
 	if err != nil {
 		return false, 0, err
 	}

@@ -14,8 +14,6 @@ import (
 type diagnosis struct {
 	self   string
 	states states
-	// registered are the members that have a session; nil if that is unknown.
-	registered map[string]bool
 }
 
 // leader returns the stack id of the latest leader that any responding member follows, or "".
@@ -75,8 +73,6 @@ func (st *Status) problem(leader string) string {
 		causes = append(causes, "It has not caught up with the leader.")
 	case st.Unmet["session"] != "":
 		causes = append(causes, st.Unmet["session"])
-	case st.Unmet == nil && !st.Ready:
-		causes = append(causes, "It is starting or stopping.")
 	}
 
 	if cause := st.Unmet["node"]; cause != "" {
@@ -103,13 +99,7 @@ func (g *diagnosis) problem(m *MemberDescription) string {
 		return fmt.Sprintf("It doesn't respond at %s: it is down, frozen, or cut off from this node.", m.ClusterAddr)
 	}
 
-	problem := st.problem(leader)
-	earlierRelease := st.Unmet == nil
-	lacksSession := g.registered != nil && !g.registered[m.StackID]
-	if problem == "" && earlierRelease && lacksSession {
-		return fmt.Sprintf(unregistered, leader)
-	}
-	return problem
+	return st.problem(leader)
 }
 
 // apply adds the members' lag and problems to d, with a warning for each problem and broken path.

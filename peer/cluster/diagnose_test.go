@@ -21,7 +21,6 @@ func TestDiagnose(t *testing.T) {
 	t.Parallel()
 	relaying := reported("a", "a")
 	relaying.Followers = map[string]string{"c": "It has no seal key."}
-	earlier := cluster.Status{StackID: "c", Leader: "a", Ready: true}
 
 	for name, c := range map[string]struct {
 		answers []cluster.Status
@@ -29,7 +28,7 @@ func TestDiagnose(t *testing.T) {
 	}{
 		"healthy": {[]cluster.Status{reported("a", "a"), reported("b", "a"), reported("c", "a")}, nil},
 		"the leader's port is blocked": {
-			[]cluster.Status{reported("a", "a"), reported("b", "a", "session"), earlier},
+			[]cluster.Status{reported("a", "a"), reported("b", "a", "session"), reported("c", "a", "session")},
 			[]string{"b is not ready. It can't register with the leader a", "c is not ready. It can't register"},
 		},
 		"the same, at a follower": {
@@ -57,7 +56,7 @@ func TestDiagnose(t *testing.T) {
 			[]string{"a is not ready", "b is not ready", "c is not ready", "cluster recover"},
 		},
 	} {
-		got := cluster.Diagnose(map[string]bool{"a": true}, c.answers...).Warnings
+		got := cluster.Diagnose(c.answers...).Warnings
 
 		matches := len(got) == len(c.want)
 		for i := 0; matches && i < len(got); i++ {

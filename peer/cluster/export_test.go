@@ -29,8 +29,8 @@ const (
 func (d *Description) Warn(voters int) { d.addWarnings(voters, false, nil) }
 
 // Diagnose describes the voters a, b and c by these answers, of which the first is the asked node's.
-func Diagnose(registered map[string]bool, answers ...Status) *Description {
-	found := diagnosis{self: answers[0].StackID, states: states{}, registered: registered}
+func Diagnose(answers ...Status) *Description {
+	found := diagnosis{self: answers[0].StackID, states: states{}}
 	for _, st := range answers {
 		found.states[st.StackID] = &st
 	}

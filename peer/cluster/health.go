@@ -27,7 +27,7 @@ type Health struct {
 // heardFor is how long an answer says that a member is alive. The leader asks each one at least every idleInterval.
 const heardFor = 3 * idleInterval
 
-// recordHealth notes what the answer to a request says that was sent at began. A member of an older version doesn't say its time.
+// recordHealth notes what the answer to a request says that was sent at began. A member below the floor may not say its time.
 func (m *Membership) recordHealth(stackID string, st *Status, began time.Time) {
 	now := time.Now()
 	h := Health{StackID: stackID, at: now, diskFull: st.DiskFull, problem: st.problem(StackOf(st.Leader))}

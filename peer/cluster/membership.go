@@ -59,8 +59,6 @@ type MembershipOptions struct {
 	Status func() Status
 	// RunStorage returns how much disk runs take on this node, or nil if that is unknown. Optional.
 	RunStorage func(ctx context.Context) *RunStorage
-	// Registered returns the members that have a session for runs. Optional.
-	Registered func(ctx context.Context) (map[string]bool, error)
 	// Warnings returns what else an operator should know of this node. Optional.
 	Warnings func() []string
 	// DescribeCopy adds the PostgreSQL copy to a description, given the members that respond. Optional.

@@ -138,11 +138,11 @@ type Status struct {
 	CAFingerprint string `json:"ca_fingerprint,omitempty"`
 	// Clock is the member's time when it answered.
 	Clock time.Time `json:"clock,omitzero"`
-	// Offer is what the member supports; nil while it starts, and in earlier releases.
+	// Offer is what the member supports; nil while it starts.
 	Offer *negotiation.Offer `json:"offer,omitempty"`
-	// Unmet says what is wrong with each dependency of /readyz that fails. It is nil only in earlier releases.
+	// Unmet says what is wrong with each dependency of /readyz that fails.
 	Unmet map[string]string `json:"unmet"`
-	// Setup is the member's configuration; nil while it starts, and in earlier releases.
+	// Setup is the member's configuration; nil while it starts.
 	Setup *eligibility.Setup `json:"setup,omitempty"`
 	// Followers are the members that keep up with this one as the leader, by stack id, each with the
 	// problem that it last reported or "".

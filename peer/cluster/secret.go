@@ -93,8 +93,7 @@ func (m *Membership) admitBySecret(ctx context.Context, correlationID string, pu
 	}
 	by := tenancy.By{Principal: "join-secret/" + s.ID, CorrelationID: correlationID}
 	a, err := m.admit(ctx, pub, r, by, func(j registry.Join) (registry.Cluster, uint64, error) {
-		c, index, err := m.o.Commands.SecretJoin.Do(ctx, m.o.Store, "", registry.SecretJoin{SecretID: s.ID, Join: j})
-		return c, index, m.explainOutdated(err)
+		return m.o.Commands.SecretJoin.Do(ctx, m.o.Store, "", registry.SecretJoin{SecretID: s.ID, Join: j})
 	})
 	if err != nil {
 		return nil, err
@@ -141,23 +140,6 @@ func (m *Membership) checkNameFree(joiner registry.Member, key string) error {
 	return nil
 }
 
-// explainOutdated explains an error that means that the leader's release has no join secrets.
-func (m *Membership) explainOutdated(err error) error {
-	if !registry.OutdatedLeader(err) {
-		return err
-	}
-	leader, release := "The leader", "an earlier release"
-	if d := m.o.Status(); d.Leader != "" {
-		leader = "The leader " + StackOf(d.Leader)
-		if l, ok := m.o.Members.Member(StackOf(d.Leader)); ok && l.Version != "" {
-			release = l.Version + " " + l.GitSHA
-		}
-	}
-	return fault.New(fault.Unavailable,
-		"%s runs %s, which does not support join secrets: upgrade the leader, or use a join token.",
-		leader, release).With("service", "version").Because(err)
-}
-
 // Secret is a join secret. Its text is shown only once.
 type Secret struct {
 	ID        string     `json:"secret_id"`
@@ -188,7 +170,7 @@ func (m *Membership) CreateSecret(ctx context.Context, by tenancy.Actor, nodes [
 	args := registry.NewSecret{JoinSecret: record, Request: registry.NewRequest(by, made.Nodes)}
 	done, index, err := m.o.Commands.PutSecret.Do(ctx, m.o.Store, id.New(id.Command), args)
 	if err != nil {
-		return nil, false, 0, m.explainOutdated(err)
+		return nil, false, 0, err
 	}
 	out := shownSecret(done)
 	if replayed = done.ID != made.ID; !replayed {
@@ -225,7 +207,7 @@ func (m *Membership) Secrets(ctx context.Context, r storage.Read) (all []Secret,
 func (m *Membership) RevokeSecret(ctx context.Context, by tenancy.Actor, secretID string) (index uint64, err error) {
 	args := registry.SecretRevocation{ID: secretID, By: by.ForPlatform()}
 	_, index, err = m.o.Commands.RevokeSecret.Do(ctx, m.o.Store, id.New(id.Command), args)
-	return index, m.explainOutdated(err)
+	return index, err
 }
 
 // RevokeNodeSecrets revokes the secrets that belong to one node, except the one with the id keep, and

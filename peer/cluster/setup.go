@@ -297,7 +297,7 @@ func (m *Membership) deliver(ctx context.Context, p *pendingSetup, source, corre
 
 	p.secretID = secret.ID // before the command, which may be applied although it fails
 	if _, _, err := m.o.Commands.PutSecret.Do(ctx, m.o.Store, id.New(id.Command), registry.NewSecret{JoinSecret: record}); err != nil {
-		return m.explainOutdated(err)
+		return err
 	}
 
 	details := map[string]any{"host": p.host, "stack_id": p.stackID, "source": source, "secret_id": secret.ID}

@@ -142,14 +142,7 @@ func (d Dial) RequestJoinWithSecret(ctx context.Context, addr string, key *ecdsa
 	known := secret.Key()
 	req.Secret = &SecretProof{ID: secret.ID, Proof: known.Prove(trust.Joiner, binding, joinerFacts(hash, req.Member)...)}
 	a, err := post[JoinResponse](ctx, conn, addr, JoinPath, req)
-	switch {
-	case err == nil:
-	case fault.Is(err, fault.InvalidRequest) && fault.Of(err).Details["field"] == "token":
-		return nil, fault.New(fault.Unavailable,
-			"%s runs a release that does not support join secrets: upgrade it, or join with a token (--join-token-file).",
-			nodeAt(conn, addr)).
-			With("service", "version").With(refusedBy, addr).Because(err)
-	default:
+	if err != nil {
 		return nil, refusedAt(addr, uninitializedAt(err, known, binding))
 	}
 	ca, err := trust.BundleFingerprint([]byte(a.CABundle))

@@ -41,7 +41,7 @@ type Links interface {
 
 var _ Links = (*link.Links)(nil)
 
-// Options configure a Directory. All but FollowsCAs, KeepsDetails, Duplicates, Refused, Every and Logger are required.
+// Options configure a Directory. All but Duplicates, Refused, Every and Logger are required.
 type Options struct {
 	Store    storage.Store
 	Commands *registry.ReportCommands
@@ -56,10 +56,6 @@ type Options struct {
 	// Routed reports whether a route leads to an organisation, or to a node with this stack id. It must answer from memory. The
 	// listeners of other peerings are polled less often if there are many.
 	Routed func(organization, stackID string) bool
-	// FollowsCAs reports whether this cluster adopts the CAs that peers announce; nil means that it does.
-	FollowsCAs func() bool
-	// KeepsDetails reports whether the store has feature.ReportDetails; nil means that it has.
-	KeepsDetails func() bool
 	// Self has this cluster's organisation and id, and RestoredAt returns when it was restored, if it
 	// was. Both are optional, and serve to explain a detachment.
 	Self       registry.Info
@@ -111,12 +107,6 @@ func New(o Options) *Directory {
 	o.Every = cmp.Or(o.Every, DefaultEvery)
 	if o.Duplicates == nil {
 		o.Duplicates = instance.NewDuplicates(o.Logger)
-	}
-	if o.FollowsCAs == nil {
-		o.FollowsCAs = func() bool { return true }
-	}
-	if o.KeepsDetails == nil {
-		o.KeepsDetails = func() bool { return true }
 	}
 	d := &Directory{
 		o: o, log: o.Logger, warnings: zaplog.NewLimiter(time.Minute), wake: make(chan struct{}, 1), relations: make(map[string]*relation),

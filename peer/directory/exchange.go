@@ -162,12 +162,6 @@ func (p *poller) store(ctx context.Context, a *answer, writes *rate.Limiter) err
 	h.Agreement = negotiation.Negotiate(ours, negotiation.Offer{
 		APIVersions: p.info.APIVersions, Contract: p.caps.Contract, Supports: p.caps.Supports, Limits: p.caps.Limits,
 	}, need(ours))
-	if !p.d.o.FollowsCAs() { // once it does, the report is another one
-		h.Capabilities.CAs = nil
-	}
-	if !p.d.o.KeepsDetails() {
-		h.Capabilities.DropDetails()
-	}
 	if !p.d.hasNews(p.r, h, a.stale()) || !writes.Allow() {
 		return nil
 	}

@@ -24,8 +24,8 @@ const duplicateIdentity = "duplicate_identity"
 var errDuplicate = errors.New("directory: another process is already running with this node's id")
 
 // AdmitInstance returns an error if another process than the one with this instance id holds the
-// identity of a peer's node. The caller must have authenticated the node. Earlier releases have no
-// instance id, and are admitted.
+// identity of a peer's node. The caller must have authenticated the node. A peer that sends no
+// instance id is admitted.
 func (d *Directory) AdmitInstance(ctx context.Context, peeringID, stackID, instanceID string) error {
 	return d.admit(ctx, peeringID, stackID, instance.Process{ID: instanceID})
 }

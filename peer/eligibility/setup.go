@@ -35,7 +35,7 @@ type Setup struct {
 // Member is what a node knows of another member.
 type Member struct {
 	StackID string
-	// Setup is nil if the member doesn't respond, is starting, or runs an earlier release.
+	// Setup is nil if the member doesn't respond, or is starting.
 	Setup *Setup
 	// Serving says that the member is ready and not drained.
 	Serving bool

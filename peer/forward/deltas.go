@@ -18,8 +18,8 @@ type deltaRelay struct {
 	hadText bool
 	// justAccepted says that the next stream is opened as the run begins.
 	justAccepted bool
-	// joining says that the stream was opened later, and has had no delta yet. An executor of an earlier
-	// release then replays the stored events, and continues with whichever delta is the next.
+	// joining says that the stream was opened later, and has had no delta yet. An executor without
+	// offsets then replays the stored events, and continues with whichever delta is the next.
 	joining bool
 	// interrupted says that a part of the present model call may be missing.
 	interrupted bool
@@ -39,7 +39,7 @@ type deltaFrame struct {
 		Payload  struct {
 			ModelRef string `json:"model_ref"`
 			Text     string `json:"text"`
-			Offset   *int   `json:"offset"` // earlier releases omit it
+			Offset   *int   `json:"offset"` // optional in the contract
 		} `json:"payload"`
 	} `json:"event"`
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 )
 
-// handOverPause precedes a handover. A leader of an earlier release chooses the next holder itself, so
-// a run can go round among the members that are cut off, and must not do so in a tight loop.
+// handOverPause precedes a handover. Members may disagree about who reaches the peer, and a run must
+// not go round among them in a tight loop.
 const handOverPause = 200 * time.Millisecond
 
 // onlyUnready reports whether attempts keep failing, and this node reaches no ready node of the target.

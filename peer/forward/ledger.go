@@ -5,7 +5,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run/inbound"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -30,7 +29,7 @@ func (c *Commands) checkLedger(tx storage.Tx, in *inbound.Inbound) error {
 		return nil
 	}
 	reason, err := c.ledger(tx, in.Origin.PeeringID, tx.Now())
-	if err == nil && reason == "" && in.Receipt == nil && feature.Receipts.Enabled(tx) {
+	if err == nil && reason == "" && in.Receipt == nil {
 		return fault.New(fault.Conflict,
 			"Cannot accept the priced run: the origin must request a receipt by setting origin.receipt_salt.").
 			With("reason", ReceiptRequired)

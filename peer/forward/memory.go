@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run/inbound"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -14,8 +13,8 @@ import (
 // addMemoryScopes gives a run the scopes that it lacks for private memory, and for no other. Both
 // sides must allow them: this one by its grant or its offer, and the origin by its token.
 //
-// Brokers ask for separate memory instead. They can't put the scopes into the token: a supplier of an
-// earlier release would let all of their customers share one memory.
+// Brokers ask for separate memory instead. They can't put the scopes into the token: a supplier that
+// ignores the request would let all of their customers share one memory.
 func (e *Executor) addMemoryScopes(ctx context.Context, by *Caller, a *inbound.Arrival) error {
 	auth := *a.By.Auth
 
@@ -33,9 +32,7 @@ func (e *Executor) addMemoryScopes(ctx context.Context, by *Caller, a *inbound.A
 	grant, _ := by.Peering.Export(a.Origin.TenantID)
 	// This copy of the store is at least as new as the grant.
 	err := e.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
-		if feature.FirstOrigins.Enabled(r) { // or a member would take them for the token's
-			a.AddedScopes, err = offeredRights(r, by.Peering.ID, grant, a.AgentID, wanted)
-		}
+		a.AddedScopes, err = offeredRights(r, by.Peering.ID, grant, a.AgentID, wanted)
 		return err
 	})
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/registry"
@@ -38,9 +37,6 @@ type Request struct {
 func (s *Service) Request(ctx context.Context, by tenancy.Actor, r Request) (*registry.Peering, uint64, error) {
 	if r.TTL = cmp.Or(r.TTL, Validity); r.TTL < time.Second || r.TTL > Validity {
 		return nil, 0, fault.Invalid("ttl_seconds", "ttl_seconds must be between 1 and 604800 (7 days).")
-	}
-	if err := feature.Introductions.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return nil, 0, err
 	}
 	via, _, err := s.o.Pairing.Get(ctx, latest(), r.Via)
 	if err != nil {
@@ -274,9 +270,6 @@ func (s *Service) answer(
 
 // Decline declines an organisation's open requests, or only the one through via. The sender isn't told.
 func (s *Service) Decline(ctx context.Context, by tenancy.Actor, organization, via string) (uint64, error) {
-	if err := feature.Introductions.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return 0, err
-	}
 	decline := registry.RequestDecline{Organization: organization, Via: via, By: by.ForPlatform()}
 	_, index, err := s.o.Commands.DeclineRequests.Do(ctx, s.o.Store, id.New(id.Command), decline)
 	return index, err

@@ -13,7 +13,6 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/pairing"
@@ -83,9 +82,6 @@ func New(o Options) *Service {
 func (s *Service) SetConsent(
 	ctx context.Context, by tenancy.Actor, peeringID string, me, others *bool,
 ) (*registry.Peering, uint64, error) {
-	if err := feature.Introductions.Check(ctx, s.o.Store, storage.Read{}); err != nil { // an earlier leader lacks the command
-		return nil, 0, err
-	}
 	change := registry.ConsentChange{PeeringID: peeringID, Me: me, Others: others, By: by.ForPlatform()}
 	p, index, err := s.o.Commands.SetConsent.Do(ctx, s.o.Store, id.New(id.Command), change)
 	p.Bundle = nil

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -42,9 +41,6 @@ type proposeArgs struct {
 // proposal for that line. In a local ledger it also lowers an agreed line, and waits briefly for the
 // signatures. It returns the index of the commit.
 func (s *Service) Propose(ctx context.Context, by tenancy.By, l *Ledger, a receipt.Adjustment) (uint64, error) {
-	if err := feature.Settlement.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return 0, err
-	}
 	if l.State == Open && !s.o.Settlement(l.PeeringID) {
 		return 0, fault.New(fault.UnsupportedCapability,
 			"Cannot adjust the receipt: peer %s has not reported support for adjustments; check that 'agentos peers get "+

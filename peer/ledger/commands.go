@@ -42,7 +42,7 @@ func (StoredRuns) CorrectCharge(tx storage.Tx, e *run.Estimate, amount negotiati
 }
 
 // Commands are the package's store commands. None needs a command id: each has no effect, or fails
-// with errStale, once it has been applied. Markers exist only with feature.Receipts, and so do ledgers.
+// with errStale, once it has been applied.
 type Commands struct {
 	runs    Runs
 	drop    storage.Call[[]ownLine, struct{}]
@@ -64,7 +64,7 @@ type Commands struct {
 	// These follow a recovery.
 	rewind storage.Call[rewindArgs, struct{}]
 	behind storage.Call[target, struct{}]
-	// These need feature.Settlement.
+	// These belong to the settlement.
 	propose storage.Call[proposeArgs, struct{}]
 	ask     storage.Call[askArgs, struct{}]
 	release storage.Call[[]*run.Purchase, struct{}]

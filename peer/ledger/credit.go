@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
@@ -21,9 +20,6 @@ const signingWait = 5 * time.Second
 
 // checkCredit returns an error unless the credit can be proposed.
 func (l *Ledger) checkCredit(r storage.Reader, credit *receipt.Line) error {
-	if err := feature.Credits.Require(r); err != nil {
-		return err
-	}
 	if credit.Amount >= credit.Adjusts.Amount {
 		return fault.New(fault.Conflict,
 			"Cannot adjust the receipt for run %s: it is agreed, so amount must be less than its %v.",

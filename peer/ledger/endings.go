@@ -7,7 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/run/facts"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
@@ -95,9 +94,6 @@ type expectArgs struct {
 
 // expectEnds ends the open runs that a page waits for, unless their final events come soon.
 func (s *Service) expectEnds(ctx context.Context, l *Ledger, open []runRef) error {
-	if len(open) == 0 || feature.Settlement.Check(ctx, s.o.Store, storage.Read{}) != nil {
-		return nil
-	}
 	for part := range slices.Chunk(open, maxCorrections) {
 		if _, _, err := s.o.Commands.expect.Do(ctx, s.o.Store, "", expectArgs{l.PeeringID, part}); err != nil {
 			return err

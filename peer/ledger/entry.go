@@ -16,7 +16,7 @@ type entry struct {
 	Page      int64  `json:"page,omitempty"`
 	Position  int    `json:"position,omitempty"`
 	// Unbooked is how much less than a disputed line's amount the origin's usage holds, in nano-dollars.
-	// It is nil if an earlier release has placed the line.
+	// It is nil in old entries.
 	Unbooked *int64 `json:"unbooked,omitempty"`
 	// Recovered says that a recovered page has booked the run, whose end this side had lost.
 	Recovered bool `json:"recovered,omitempty"`

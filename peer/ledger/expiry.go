@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -79,9 +78,7 @@ func lapsed(now time.Time) func(Proposal) bool {
 
 // noteLate lets the entry of a line expire for which the origin has stopped waiting.
 func (l *Ledger) noteLate(tx storage.Tx, ref runRef, now time.Time) {
-	if feature.Settlement.Enabled(tx) {
-		tx.Set(lateIndex(l.ID).Key(now.UnixMilli(), ref.TenantID, ref.RunID), nil)
-	}
+	tx.Set(lateIndex(l.ID).Key(now.UnixMilli(), ref.TenantID, ref.RunID), nil)
 }
 
 // expiredLate returns some expired keys of noteLate.

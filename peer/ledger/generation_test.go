@@ -7,7 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
@@ -119,24 +118,5 @@ func TestRevoked_KeepsUnsettled(t *testing.T) {
 				t.Errorf("%s has %+v", at.name, p.ledger(at))
 			}
 		}
-	})
-}
-
-// A buyer whose backup is older than receipts gets its pages once its store is upgraded again.
-func TestRestore_BeforeUpgrade(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t)
-		saved := p.buyer.backUp()
-		saved[feature.VersionKey] = []byte("8")
-		p.end(p.facts(2))
-		p.restore(&p.buyer, saved)
-		pass(time.Minute)
-		p.buyer.set(feature.VersionKey, int(feature.Receipts))
-		pass(time.Minute)
-		if all := must(p.buyer.Ledgers(t.Context(), storage.Read{}, p.id)); len(all) != 1 {
-			t.Fatalf("the buyer has the ledgers %+v", all)
-		}
-		p.wantRows(p.buyer, january, "agreed 2000-01 2")
 	})
 }

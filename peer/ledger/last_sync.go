@@ -8,7 +8,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
@@ -57,9 +56,7 @@ func (s *Service) LastSync(ctx context.Context, peeringID string) {
 func (s *Service) serveClose(ctx context.Context, p *registry.Peering, name Name) (*SyncResponse, error) {
 	var l *Ledger
 	err := s.view(ctx, func(r storage.Snapshot) (err error) {
-		if err = feature.Settlement.Require(r); err == nil {
-			l, err = Get(r, p.ID, name.LedgerID())
-		}
+		l, err = Get(r, p.ID, name.LedgerID())
 		return err
 	})
 	if err != nil {

@@ -218,7 +218,7 @@ func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
 		if own.Deferred && !l.Rewound { // the next pass puts it on a page
 			continue
 		}
-		if own.Deferred && own.Line == nil { // not an argument, or an older leader would open the line twice
+		if own.Deferred && own.Line == nil { // the arguments omit a line that is stored
 			if old, err := l.entry(tx, runRef{own.Marker.TenantID, own.Marker.RunID}); err != nil {
 				return err
 			} else if old != nil {

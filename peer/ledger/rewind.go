@@ -7,7 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -26,7 +25,7 @@ func (s *Service) Rewind(ctx context.Context) error {
 	err := s.view(ctx, func(r storage.Snapshot) error {
 		peerings, err := registry.ListPeerings(r)
 		for _, p := range peerings {
-			if !p.Live() || !feature.Receipts.Enabled(r) {
+			if !p.Live() {
 				continue
 			}
 			for role, name := range map[Role]Name{

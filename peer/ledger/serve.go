@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -80,9 +79,6 @@ func (s *Service) Serve(ctx context.Context, p *registry.Peering, q *SyncRequest
 // requested returns the ledger that a peer asks for. The first one between the two present clusters
 // exists even before its first line; a peer can't create any other.
 func (s *Service) requested(r storage.Reader, p *registry.Peering, name Name) (*Ledger, error) {
-	if err := feature.Receipts.Require(r); err != nil {
-		return nil, err
-	}
 	l, err := Get(r, p.ID, name.LedgerID())
 	if fault.Is(err, fault.NotFound) && (name == (Name{p.ID, p.ClusterID, s.o.ClusterID, 0}) || p.IsLocal()) {
 		l, err = newLedger(r, name, Executor, s.now())
@@ -248,7 +244,7 @@ func (s *Service) writeStatement(ctx context.Context, p *registry.Peering, q *Sy
 		}
 		current := l.State == Open && l.joins(s.o.ClusterID, p) || l.settles() && l.Head > 0
 		due := statementDue(month)
-		if q.Statement.Closing && feature.Settlement.Enabled(r) {
+		if q.Statement.Closing {
 			due = month.Start()
 		}
 		if !current || l.Countersigned < l.Head || month <= l.Stated || s.now().Before(due) {

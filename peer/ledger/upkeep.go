@@ -7,7 +7,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -136,9 +135,6 @@ func (s *Service) addLost(ctx context.Context) (done bool, err error) {
 		c, err := registry.GetCluster(r)
 		if done = err == nil && c.ID == s.o.ClusterID; !done || c.FormerID == "" {
 			return nil // a new cluster has no record at first
-		}
-		if done = feature.Receipts.Enabled(r); !done {
-			return nil // the backup is older than the upgrade
 		}
 		peerings, err := registry.ListPeerings(r)
 		for i := 0; i < len(peerings) && err == nil; i++ {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,25 +29,24 @@ type Options struct {
 	StackID  string
 	// Offer returns what this node supports.
 	Offer func() negotiation.Offer
-	// StoreVersion returns the cluster's, on which the Offer depends.
-	StoreVersion func() int
 }
 
 // Link carries the calls of local peerings to this node's federation handler. It is safe for concurrent use.
 type Link struct {
 	o         Options
 	transport atomic.Pointer[inprocess.Transport]
-	agreed    atomic.Pointer[agreement]
-}
-
-// agreement is what this node negotiates with itself at a store version.
-type agreement struct {
-	negotiation.Agreement
-	storeVersion int
+	// agreed returns what this node negotiates with itself.
+	agreed func() *negotiation.Agreement
 }
 
 // New returns a Link, whose calls fail until Serve is called.
-func New(o Options) *Link { return &Link{o: o} }
+func New(o Options) *Link {
+	negotiate := func() *negotiation.Agreement {
+		offer := o.Offer()
+		return new(negotiation.Negotiate(offer, offer, negotiation.Need{}))
+	}
+	return &Link{o: o, agreed: sync.OnceValue(negotiate)}
+}
 
 // Serve begins to pass calls to the federation handler, which is created after the services that call it.
 func (l *Link) Serve(h http.Handler) {
@@ -60,16 +60,10 @@ func (l *Link) Nodes(peeringID string) []registry.Peer {
 	if err != nil {
 		return nil
 	}
-	agreed := l.agreed.Load()
-	if version := l.o.StoreVersion(); agreed == nil || agreed.storeVersion != version {
-		offer := l.o.Offer()
-		agreed = &agreement{negotiation.Negotiate(offer, offer, negotiation.Need{}), version}
-		l.agreed.Store(agreed)
-	}
 	return []registry.Peer{{
 		Info:   registry.Info{StackID: l.o.StackID, Organization: p.Organization, ClusterID: p.ClusterID},
 		Source: registry.FromPeering, State: registry.PeerAdmitted, PeeringID: p.ID, Address: address,
-		Reachable: true, Ready: true, FreeSlots: 1, Agreement: &agreed.Agreement,
+		Reachable: true, Ready: true, FreeSlots: 1, Agreement: l.agreed(),
 	}}
 }
 

@@ -272,7 +272,7 @@ func (c *Catalog) refreshReport(ctx context.Context, p *registry.Peering, tenant
 func (c *Catalog) reported(p *registry.Peering, tenantID string) (list []Entry) {
 	offers, seen := placement.ReportedOffers(c.o.Peers.ByName([]string{p.Organization}, nil), p.ID)
 	for i := range offers[:min(len(offers), registry.MaxOffers)] {
-		if o := offers[i]; o.TenantID == tenantID && o.Normalize() == nil { // earlier releases stored invalid ones
+		if o := offers[i]; o.TenantID == tenantID && o.Normalize() == nil { // an old report may have invalid ones
 			list = append(list, newEntry(p.Organization, &o, nil, seen))
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -55,9 +54,6 @@ type Added struct {
 
 func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	req := &a.Request
-	if err := feature.Offers.Require(tx); err != nil {
-		return done, err
-	}
 	p, err := a.peering(tx, &done)
 	if err != nil {
 		return done, err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -55,7 +54,7 @@ func (r *Request) peeringID(store storage.Reader) (string, error) {
 	case len(r.PartnerTenantID) > registry.MaxBuyerID:
 		return "", fault.Invalid(field, "%s must be at most %d characters within a cluster.", field, registry.MaxBuyerID)
 	}
-	return id.OfLocalPeering(r.TenantID, r.PartnerTenantID), feature.Customers.Require(store)
+	return id.OfLocalPeering(r.TenantID, r.PartnerTenantID), nil
 }
 
 // peering returns the offer's peering. It creates a local one if necessary, and a new customer, whose
@@ -67,7 +66,7 @@ func (a *addArgs) peering(tx storage.Tx, done *Added) (none registry.Peering, er
 	req := &a.Request
 	parties := registry.LocalParties{SellerID: req.TenantID, BuyerID: req.PartnerTenantID}
 	seller, err := tenancy.GetTenant(tx, req.TenantID)
-	if err := cmp.Or(feature.Customers.Require(tx), err, tenancy.NotDeleting(tx, req.TenantID)); err != nil {
+	if err := cmp.Or(err, tenancy.NotDeleting(tx, req.TenantID)); err != nil {
 		return none, err
 	}
 	switch _, err = tenancy.GetTenant(tx, parties.BuyerID); {
@@ -158,7 +157,7 @@ func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer
 	routeID := string(id.Route) + a.ID
 	target, err := c.routes.PutCustomerRoute(tx, by.In(o.PartnerTenantID), placement.Route{
 		ID: routeID[:min(len(routeID), id.MaxLen)], TenantID: o.PartnerTenantID, Match: placement.Match{AgentID: a.ID},
-		AdoptTimeout: feature.TimeLimits.Enabled(tx),
+		AdoptTimeout: true,
 		Targets: []placement.Target{{
 			Organization: o.Organization, SellerTenantID: o.TenantID, Terms: new(o.Terms), Pinned: new(c.details(tx, o.TenantID, a)),
 		}},

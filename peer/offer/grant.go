@@ -84,7 +84,7 @@ func (c *Commands) extend(
 	if err != nil {
 		return nil, err
 	}
-	share(r, o, reached.SharedNamespaces(), consent)
+	share(o, reached.SharedNamespaces(), consent)
 
 	g.Scopes = append(g.Scopes, added...)
 	if plain && len(added) > 0 {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/reach"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -33,24 +32,12 @@ func (r *Request) consent(o *registry.Offer, isNew bool) consent {
 	return noConsent
 }
 
-// checkEndSharing refuses to end the sharing of an offer while a leader might ignore that.
-func (r *Request) checkEndSharing(v storage.Reader, peeringID string) error {
-	if !r.EndSharing {
-		return nil
-	}
-	o, err := registry.GetOffer(v, peeringID, &registry.Grant{TenantID: r.PartnerTenantID, LocalTenantID: r.TenantID}, r.AgentID)
-	if o == nil || !o.ShareMemory {
-		return err
-	}
-	return feature.SharedNamespaces.Require(v)
-}
-
 // share applies consent to an offer. used are the namespaces that its agent shares now.
-func share(r storage.Reader, o *registry.Offer, used []string, consent consent) {
+func share(o *registry.Offer, used []string, consent consent) {
 	o.ShareMemory = consent == given || consent == kept
 
 	switch {
-	case !o.ShareMemory || !feature.SharedNamespaces.Enabled(r):
+	case !o.ShareMemory:
 		o.SharedNamespaces = nil
 	case consent == given || o.SharesAnyNamespace(): // the upgrade had no room for it
 		o.SharedNamespaces = used

@@ -15,13 +15,11 @@ import (
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -123,25 +121,6 @@ func (r *Request) normalize() error {
 	return nil
 }
 
-// newestFeature returns the newest feature that r needs. A leader without it would drop a member of r.
-func (r *Request) newestFeature() feature.Feature {
-	switch {
-	case r.Pseudonymous != nil && *r.Pseudonymous:
-		return feature.Pseudonyms
-	case r.FollowRetention != nil && *r.FollowRetention:
-		return feature.FollowedRetention
-	case r.CustomerID != "", r.Stream != nil && *r.Stream:
-		return feature.Customers
-	case r.FixedSchema != nil && *r.FixedSchema:
-		return feature.FixedSchemas
-	case r.Listed != nil && *r.Listed:
-		return feature.Introductions
-	case r.Terms != nil && r.Terms.Repeatable:
-		return feature.RunReplacement
-	}
-	return feature.Offers
-}
-
 // DerivedAgentID returns the default id of the agent that stands for a tool or a model.
 func DerivedAgentID(toolOrModel string) string { return identifier(id.Agent, toolOrModel) }
 
@@ -197,9 +176,6 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 	if err := req.normalize(); err != nil {
 		return nil, 0, err
 	}
-	if err := req.newestFeature().Check(ctx, s.store, storage.Read{}); err != nil {
-		return nil, 0, err
-	}
 	args := addArgs{By: by.ForPlatform(), Request: req, PseudonymKey: rand.Text()}
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
 		if _, err := tenancy.GetTenant(r, req.TenantID); fault.Is(err, fault.NotFound) {
@@ -207,16 +183,10 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 		} else if err != nil {
 			return err
 		}
-		if req.Budget != nil && req.Budget.LowerCap {
-			if err := budget.RequireLowerCap(r); err != nil {
-				return err
-			}
-		}
+
 		peeringID, err := req.peeringID(r)
-		if args.PeeringID = peeringID; err != nil {
-			return err
-		}
-		return req.checkEndSharing(r, peeringID)
+		args.PeeringID = peeringID
+		return err
 	})
 	if err == nil {
 		args.Agent, err = s.agentFor(ctx, &req)
@@ -380,13 +350,12 @@ func (c *Commands) details(r storage.Reader, tenantID string, a *agent.Agent) ag
 	return details
 }
 
-// timeoutMS returns the time limit that buyers are told, or 0 if they can't adopt it yet, or if a
-// supplier decides it.
+// timeoutMS returns the time limit that buyers are told, or 0 if a supplier decides it.
 func (c *Commands) timeoutMS(r storage.Reader, tenantID string, a *agent.Agent) int64 {
 	defaults, err := agent.ParseRunDefaults(a.RunDefaults)
 
 	switch {
-	case err != nil || !feature.TimeLimits.Enabled(r):
+	case err != nil:
 		return 0
 	case defaults.TimeoutMS != nil:
 		return *defaults.TimeoutMS

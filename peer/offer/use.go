@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model/policy"
@@ -73,36 +72,15 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	case u.AsTool == "" && (u.NoFiles || u.History):
 		return nil, 0, fault.Invalid("use.as_tool", "The options \"no_files\" and \"history\" require \"as_tool\".")
 	}
-	if err := feature.Offers.Check(ctx, c.o.Store, storage.Read{}); err != nil {
+
+	// These are checked before the tool is written.
+	if err := placement.ValidMaxClass("use.max_data_classification", u.MaxDataClassification); err != nil {
 		return nil, 0, err
 	}
-	if u.MaxDataClassification != "" { // before the tool is written
-		invalid := placement.ValidMaxClass("use.max_data_classification", u.MaxDataClassification)
-		if err := cmp.Or(invalid, feature.TargetClasses.Check(ctx, c.o.Store, storage.Read{})); err != nil {
-			return nil, 0, err
-		}
+	if err := placement.ValidOnFailure("use.on_failure", u.OnFailure); err != nil {
+		return nil, 0, err
 	}
-	if u.RequireReceipts {
-		if err := feature.RequiredReceipts.Check(ctx, c.o.Store, storage.Read{}); err != nil {
-			return nil, 0, err
-		}
-	}
-	if u.NoClientTools {
-		if err := feature.NoClientTools.Check(ctx, c.o.Store, storage.Read{}); err != nil {
-			return nil, 0, err
-		}
-	}
-	if u.RestoreValues {
-		if err := feature.RestoreValues.Check(ctx, c.o.Store, storage.Read{}); err != nil {
-			return nil, 0, err
-		}
-	}
-	if u.OnFailure != "" {
-		invalid := placement.ValidOnFailure("use.on_failure", u.OnFailure)
-		if err := cmp.Or(invalid, feature.RouteFailover.Check(ctx, c.o.Store, storage.Read{})); err != nil {
-			return nil, 0, err
-		}
-	}
+
 	entry, err := c.localEntry(ctx, by.Auth, organization, agentID)
 	if entry == nil && err == nil {
 		entry, err = c.current(ctx, by.Auth.TenantID, organization, agentID)
@@ -211,12 +189,10 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, nil, err
 	}
-	route := placement.Route{ID: identifier(id.Route, e.Organization+"_"+e.AgentID), Match: placement.Match{AgentID: e.AgentID}}
-	unsupported := feature.TimeLimits.Check(ctx, c.o.Store, storage.Read{})
-	if unsupported != nil && !fault.Is(unsupported, fault.UnsupportedCapability) {
-		return nil, nil, unsupported
+	route := placement.Route{
+		ID: identifier(id.Route, e.Organization+"_"+e.AgentID), Match: placement.Match{AgentID: e.AgentID},
+		AdoptTimeout: true,
 	}
-	route.AdoptTimeout = unsupported == nil
 
 	if old = routes[e.AgentID]; old != nil {
 		route = *old

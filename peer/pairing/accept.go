@@ -18,7 +18,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -117,11 +116,6 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 		return nil, false, 0, err
 	}
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(snap storage.Snapshot) error {
-		if record.URL != "" { // before the inviter spends the invitation
-			if err := feature.Tunnels.Require(snap); err != nil {
-				return err
-			}
-		}
 		return registry.CanAccept(snap, inv.PeeringID, inv.Party)
 	})
 	switch {

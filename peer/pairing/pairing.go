@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/listener"
@@ -191,13 +190,6 @@ func (s *Service) List(ctx context.Context, r storage.Read, cursor string, limit
 
 // SetExports replaces what the other side may do here. A nil list means the same as an empty one: nothing.
 func (s *Service) SetExports(ctx context.Context, by tenancy.Actor, peeringID string, exports []registry.Grant) (*registry.Peering, uint64, error) {
-	// Checked here too, because a leader of an earlier release would drop the settings.
-	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		return cmp.Or(registry.CheckJournals(r, exports), registry.RequireBudgets(r, exports))
-	})
-	if err != nil {
-		return nil, 0, err
-	}
 	args := registry.PeeringChange{PeeringID: peeringID, Grants: exports, By: by.ForPlatform()}
 	p, index, err := s.o.Commands.SetExports.Do(ctx, s.o.Store, id.New(id.Command), args)
 	if err != nil {
@@ -229,9 +221,6 @@ func (s *Service) SetAddresses(ctx context.Context, by tenancy.Actor, peeringID 
 // SetCA replaces the CA certificates, in PEM, by which the other side's nodes are verified. When the other side replaces
 // its CA, the cluster follows by itself.
 func (s *Service) SetCA(ctx context.Context, by tenancy.Actor, peeringID, bundle string) (*registry.Peering, uint64, error) {
-	if err := feature.CAReplacement.Check(ctx, s.o.Store, storage.Read{}); err != nil { // an earlier leader doesn't know the command
-		return nil, 0, err
-	}
 	args := registry.PeeringCA{PeeringID: peeringID, Bundle: []byte(bundle), By: by.ForPlatform()}
 	p, index, err := s.o.Commands.SetCA.Do(ctx, s.o.Store, id.New(id.Command), args)
 	if err != nil {
@@ -262,9 +251,6 @@ func (s *Service) SetState(ctx context.Context, by tenancy.Actor, peeringID stri
 func (s *Service) Reattach(ctx context.Context, by tenancy.Actor, peeringID, clusterID string, unseen bool) (
 	p *registry.Peering, replayed bool, index uint64, err error,
 ) {
-	if err := feature.Reattachment.Check(ctx, s.o.Store, storage.Read{}); err != nil { // an earlier leader lacks the command
-		return nil, false, 0, err
-	}
 	a := registry.Reattachment{
 		ID: id.New(id.Command), PeeringID: peeringID, ClusterID: clusterID, By: by.ForPlatform(),
 		Request: registry.NewRequest(by, peeringID, " ", clusterID, " ", unseen), Unseen: unseen,

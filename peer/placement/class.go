@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -50,7 +48,7 @@ func ValidMaxClass(field, class string) error {
 // keepClasses gives each target without a limit that of the stored route for the same peer, so that a
 // client that doesn't know the field can't drop it. The highest class lifts a limit. If the put names no
 // limit at all, a new target inherits one, or it would receive all runs that the others may not.
-func keepClasses(r storage.Reader, route, old *Route, isMember MemberTest) error {
+func keepClasses(route, old *Route, isMember MemberTest) {
 	inherited := ""
 	if !route.LimitsClass() {
 		inherited = old.inheritedClass(isMember)
@@ -69,11 +67,6 @@ func keepClasses(r storage.Reader, route, old *Route, isMember MemberTest) error
 			t.MaxDataClassification = cmp.Or(t.MaxDataClassification, inherited)
 		}
 	}
-
-	if route.LimitsClass() {
-		return feature.TargetClasses.Require(r)
-	}
-	return nil
 }
 
 // LimitsClass reports whether any of the route's targets has a limit on the data class.

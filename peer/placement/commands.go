@@ -3,7 +3,6 @@ package placement
 import (
 	"time"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -31,11 +30,6 @@ func Define(reg *storage.Registry) *Commands {
 		targets := make([]string, len(p.Route.Targets))
 		for i := range p.Route.Targets {
 			targets[i] = p.Route.Targets[i].name()
-			if p.Route.Targets[i].qualified() { // an earlier release would ignore the organisation
-				if err := feature.QualifiedTargets.Require(tx); err != nil {
-					return routePut{}, err
-				}
-			}
 		}
 		created, err := c.table.Put(tx, p.By, &p.Route, map[string]any{"targets": targets})
 		return routePut{Route: p.Route, Created: created}, err
@@ -56,10 +50,8 @@ func (c *Commands) keepOmitted(r storage.Reader, route *Route, isMember MemberTe
 		old = &Route{}
 	}
 
-	if err := keepClasses(r, route, old, isMember); err != nil {
-		return err
-	}
-	return keepFailover(r, route, old)
+	keepClasses(route, old, isMember)
+	return keepFailover(route, old)
 }
 
 type putRoute struct {

@@ -7,8 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/storage"
 )
 
 // Values of Route.OnFailure, which says what happens when a target accepts runs and fails them.
@@ -70,7 +68,7 @@ func (r *Route) validateFailover() error {
 
 // keepFailover gives a route the options of the stored one that it omits, so that a client that
 // doesn't know them can't drop them. It then checks that they fit together.
-func keepFailover(r storage.Reader, route, old *Route) error {
+func keepFailover(route, old *Route) error {
 	route.OnFailure = cmp.Or(route.OnFailure, old.OnFailure)
 	route.Sticky = cmp.Or(route.Sticky, old.Sticky)
 
@@ -83,19 +81,7 @@ func keepFailover(r storage.Reader, route, old *Route) error {
 	}
 
 	if route.OnFailure == OnFailureReplace {
-		if err := route.requireRepeatable("on_failure", OnFailureAvoid); err != nil {
-			return err
-		}
-	}
-
-	if route.Avoids() || route.splits() {
-		return feature.RouteFailover.Require(r)
-	}
-
-	if !feature.RouteFailover.Enabled(r) { // they are all off, which is what an older member assumes
-		route.OnFailure = ""
-		route.Sticky = ""
-		route.SlowAfterMS = nil
+		return route.requireRepeatable("on_failure", OnFailureAvoid)
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
@@ -141,44 +140,9 @@ func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) erro
 	if err := route.normalize(); err != nil {
 		return err
 	}
-	if route.Redact != "" { // checked here, because a leader of an earlier release would drop the field
-		if err := feature.RouteRedaction.Check(ctx, r.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	if route.OnLost == OnLostReplace { // a member of an earlier release would drop a run's link to its replacement
-		if err := feature.RunReplacement.Check(ctx, r.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	if route.MaxHoldMS != 0 {
-		if err := feature.HoldLimits.Check(ctx, r.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	if route.NoClientTools {
-		if err := feature.NoClientTools.Check(ctx, r.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	if route.AdoptTimeout {
-		if err := feature.TimeLimits.Check(ctx, r.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
-	if route.RestoreValues {
-		if err := feature.RestoreValues.Check(ctx, r.store, storage.Read{}); err != nil {
-			return err
-		}
-	}
 
-	// The command does this again, but an older leader would drop the settings, and a plan shows them.
-	err := r.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return r.commands.keepOmitted(s, route, r.isMember) })
-	if err != nil {
-		return err
-	}
-
-	return r.checkOffers(ctx, route)
+	// The command does this again, but it knows no members, and a plan shows the settings.
+	return r.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return r.commands.keepOmitted(s, route, r.isMember) })
 }
 
 // Delete deletes a route. The error is fault.NotFound if there is no such route. Runs that have already been placed are not

@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/registry"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -42,25 +40,6 @@ func (t *Target) validateOffer(at string) error {
 	}
 	t.Pinned = new(*t.Pinned) // the caller keeps its own
 	return t.Pinned.Normalize(at+".pinned", nil)
-}
-
-// checkOffers refuses accepted terms and rulesets of targets while a member of the cluster would drop them.
-func (r *Routes) checkOffers(ctx context.Context, route *Route) error {
-	if route.buysLocally() {
-		return feature.Customers.Check(ctx, r.store, storage.Read{})
-	}
-	if route.RequireReceipts {
-		return feature.RequiredReceipts.Check(ctx, r.store, storage.Read{})
-	}
-	if slices.ContainsFunc(route.Targets, func(t Target) bool { return t.Redact != nil || t.Announced != nil }) {
-		return feature.TargetConsent.Check(ctx, r.store, storage.Read{})
-	}
-	for i := range route.Targets {
-		if route.Targets[i].usesOffer() {
-			return feature.Offers.Check(ctx, r.store, storage.Read{})
-		}
-	}
-	return nil
 }
 
 // ForAgents returns the tenant's routes that match by agent alone, by the agent's id. Of several for

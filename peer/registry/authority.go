@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -110,9 +109,6 @@ func replaceCA(tx storage.Tx, n NewCA) (done ReplacedCA, err error) {
 }
 
 func (n *NewCA) apply(tx storage.Tx) error {
-	if err := feature.CAReplacement.Require(tx); err != nil {
-		return err
-	}
 	c, former, err := own(tx)
 	if err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
 	"github.com/nexixai/agentos/storage"
@@ -50,10 +49,6 @@ func (c *cell) retire(ca trusttest.Org) {
 func TestReplaceCA(t *testing.T) {
 	f := newFollower(t)
 	first := f.org
-	if _, err := f.rotate(first); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Fatalf("a cluster that is being upgraded: %v", err)
-	}
-	f.upgrade()
 	trusts := func(when string, want ...trusttest.Org) {
 		t.Helper()
 		var bundle []byte
@@ -103,7 +98,6 @@ func TestReplaceCA(t *testing.T) {
 // Requirements: P1.
 func TestReplaceCA_invitation(t *testing.T) {
 	f := newFollower(t)
-	f.upgrade()
 	initech, hooli := newCell(t, "initech"), newCell(t, "hooli")
 	early, late := f.invite("prg_early", time.Hour), f.invite("prg_late", time.Hour)
 	next, err := f.rotate(f.org)
@@ -124,7 +118,6 @@ func TestReplaceCA_invitation(t *testing.T) {
 // fingerprint a node expects, and keeps those that were created after the rotation.
 func TestRetireCA_JoinTokens(t *testing.T) {
 	f := newFollower(t)
-	f.upgrade()
 	putToken := func(tokenID string) {
 		token := registry.JoinToken{ID: tokenID, Hash: "h", ExpiresAt: f.now.Add(time.Hour), UsesLeft: 1}
 		if _, _, err := f.members.PutToken.Do(t.Context(), f.store, "", registry.NewToken{JoinToken: token}); err != nil {
@@ -142,7 +135,7 @@ func TestRetireCA_JoinTokens(t *testing.T) {
 	f.retire(next)
 
 	for tokenID, refused := range map[string]bool{"jtk_old": true, "jtk_new": false} {
-		m := registry.Member{StackID: "stk_h", ServerID: "stk_h.1", ClusterAddr: "b:1", StoreVersion: int(feature.CAReplacement)}
+		m := registry.Member{StackID: "stk_h", ServerID: "stk_h.1", ClusterAddr: "b:1", StoreVersion: registry.StoreVersion}
 		_, _, err := f.members.Join.Do(t.Context(), f.store, "", registry.Join{TokenID: tokenID, TokenHash: "h", PublicKey: "k", Member: m})
 		if fault.Is(err, fault.Unauthorized) != refused {
 			t.Errorf("%s: got %v, want refused: %t", tokenID, err, refused)

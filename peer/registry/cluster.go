@@ -29,7 +29,7 @@ type Cluster struct {
 	// outside the store.
 	CA    []byte `json:"ca"`
 	CAKey []byte `json:"ca_key_sealed"`
-	// FormerCAs are those that it has replaced, the latest first. There are none before feature.CAReplacement.
+	// FormerCAs are those that it has replaced, the latest first.
 	FormerCAs []FormerCA `json:"former_cas,omitempty"`
 	// GossipKeys are the keys of the gossip pool, encrypted in the same way. The first one is used for encryption.
 	GossipKeys [][]byte `json:"gossip_keys_sealed"`

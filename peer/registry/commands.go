@@ -28,15 +28,12 @@ type Commands struct {
 	RequestTransfer     storage.Call[TransferRequest, TransferRequest]
 	RaiseVersion        storage.Call[tenancy.By, int]
 	RaiseToFloor        storage.Call[tenancy.By, int]
-	// The commands for join secrets are unknown to leaders of releases without them (OutdatedLeader).
-	PutSecret    storage.Call[NewSecret, JoinSecret]
-	RevokeSecret storage.Call[SecretRevocation, JoinSecret]
-	SecretJoin   storage.Call[SecretJoin, Cluster]
-	// Finalize is unknown to leaders whose release supports store version 1 only (OutdatedLeader).
-	Finalize storage.Call[Finalization, Finalized]
-	// ReplaceCA and RetireCA need feature.CAReplacement.
-	ReplaceCA storage.Call[NewCA, ReplacedCA]
-	RetireCA  storage.Call[CARetirement, ReplacedCA]
+	PutSecret           storage.Call[NewSecret, JoinSecret]
+	RevokeSecret        storage.Call[SecretRevocation, JoinSecret]
+	SecretJoin          storage.Call[SecretJoin, Cluster]
+	Finalize            storage.Call[Finalization, Finalized]
+	ReplaceCA           storage.Call[NewCA, ReplacedCA]
+	RetireCA            storage.Call[CARetirement, ReplacedCA]
 }
 
 // Define adds the package's commands to reg.

@@ -5,10 +5,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -40,20 +38,6 @@ func (g *Grant) validateBudget(at func(string) string) error {
 	}
 	if perRun := g.MaxRunCost(); perRun != nil {
 		return quota.ValidateUSD(at("quotas.max_run_cost_usd"), *perRun)
-	}
-	return nil
-}
-
-// RequireBudgets refuses grants with limits on cost while a member of the cluster would ignore them.
-func RequireBudgets(r storage.Reader, grants []Grant) error {
-	if slices.ContainsFunc(grants, func(g Grant) bool { return g.Budget() != nil && g.Budget().LowerCap }) {
-		return budget.RequireLowerCap(r)
-	}
-
-	for i := range grants {
-		if grants[i].Budget() != nil || grants[i].MaxRunCost() != nil {
-			return feature.RunLimits.Require(r)
-		}
 	}
 	return nil
 }

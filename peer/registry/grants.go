@@ -6,9 +6,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -65,7 +63,7 @@ func (p *Peering) Import(ourTenant string) (Grant, bool) {
 // ExportInto returns the grant under which the other side's tenant theirTenant acts as ourTenant. Several of its tenants may act as
 // the same one of ours, each with its own grant.
 //
-// A node of an earlier release doesn't always say for which of its tenants it calls. theirTenant is then "", and the first grant
+// A peer need not say for which of its tenants it calls. theirTenant is then "", and the first grant
 // that includes scope is returned, or else the first grant.
 func (p *Peering) ExportInto(ourTenant, theirTenant string, scope tenancy.Scope) (Grant, bool) {
 	into := func(g *Grant) bool {
@@ -263,16 +261,11 @@ func (g *Grant) ShowsAnyWork(offers []OfferSummary) bool {
 	return g.Agents == nil || slices.ContainsFunc(g.Agents, shown)
 }
 
-// CheckJournals validates the journal setting of exports, and refuses a withheld journal while a
-// member of the cluster would ignore it.
-func CheckJournals(r storage.Reader, exports []Grant) error {
+// checkJournals validates the journal setting of exports.
+func checkJournals(exports []Grant) error {
 	for i := range exports {
 		switch exports[i].Journal {
-		case "", JournalFull:
-		case JournalWithheld:
-			if err := feature.WithheldJournals.Require(r); err != nil {
-				return err
-			}
+		case "", JournalFull, JournalWithheld:
 		default:
 			return fault.Invalid(grantField("exports", i, "journal"), "The grant's \"journal\" field must be \"full\" or \"withheld\".")
 		}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -93,9 +92,6 @@ type ConsentChange struct {
 }
 
 func setConsent(tx storage.Tx, c ConsentChange) (Peering, error) {
-	if err := feature.Introductions.Require(tx); err != nil {
-		return Peering{}, err
-	}
 	p, err := GetPeering(tx, c.PeeringID)
 	if err != nil {
 		return Peering{}, err

@@ -137,9 +137,3 @@ func GetJoinSecret(r storage.Reader, secretID string) (JoinSecret, error) {
 func JoinSecrets(r storage.Reader) ([]JoinSecret, error) {
 	return list[JoinSecret](r, secretKeys, skip)
 }
-
-// OutdatedLeader reports whether err means that the leader's release doesn't know the command.
-func OutdatedLeader(err error) bool {
-	f := fault.Of(err)
-	return f != nil && f.Code == fault.Unavailable && f.Details["service"] == "version"
-}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
-	"github.com/nexixai/agentos/storage"
 )
 
 func (f *fixture) secret(secretID string, nodes ...string) registry.JoinSecret {
@@ -87,13 +86,4 @@ func TestJoinSecret_Life(t *testing.T) {
 	}
 	_, _, err := f.cmd.RevokeSecret.Do(t.Context(), f.store, "", registry.SecretRevocation{ID: "jsc_2"})
 	want("revoke an unknown one", fault.NotFound, err)
-}
-
-// TestOutdatedLeader checks that a leader whose release has no join secrets can be told from one that refuses.
-func TestOutdatedLeader(t *testing.T) {
-	reg := storage.NewRegistry()
-	_, err := reg.DecodeArgs("cluster.secret.put", nil)
-	if !registry.OutdatedLeader(err) || registry.OutdatedLeader(nil) || registry.OutdatedLeader(fault.New(fault.Unavailable, "No quorum.").With("service", "quorum")) {
-		t.Errorf("an unknown command is %v", err)
-	}
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -71,7 +70,7 @@ func EnsureLocalPeering(tx storage.Tx, by tenancy.By, parties LocalParties, pseu
 	}
 	domain := LocalDomain(parties.BuyerID)
 	taken, err := searchPeerings(tx, domain)
-	if len(taken) > 0 || p.ID != "" { // an earlier release has paired it
+	if len(taken) > 0 || p.ID != "" { // a peering from before these names were reserved
 		return p, fault.New(fault.Conflict, "A peer uses the name %s or %s; the buyer must have another id.", domain, peeringID)
 	}
 	c, ours, noCluster := own(tx)
@@ -83,7 +82,7 @@ func EnsureLocalPeering(tx storage.Tx, by tenancy.By, parties LocalParties, pseu
 		State: PeeringActive, Fingerprints: Fingerprints{Ours: ours, Theirs: ours},
 		Exports: []Grant{}, Addresses: []string{}, CreatedAt: tx.Now(),
 	}
-	if parties.Customer && feature.Pseudonyms.Enabled(tx) {
+	if parties.Customer {
 		p.Pseudonymous = true
 		p.PseudonymKey = pseudonymKey
 	}
@@ -99,9 +98,6 @@ func EnsureLocalPeering(tx storage.Tx, by tenancy.By, parties LocalParties, pseu
 func (p *Peering) SetPseudonymous(tx storage.Tx, by tenancy.By, on bool, newKey string) error {
 	if p.Pseudonymous == on {
 		return nil
-	}
-	if err := feature.Pseudonyms.Require(tx); err != nil {
-		return err
 	}
 
 	p.Pseudonymous = on

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -57,9 +56,6 @@ func IncludeBuyerMemory(tx storage.Tx, p *Peering) error {
 // InheritPrivateMemory includes private memory in an offer that creates its grant in p. Any other
 // offer follows its grant, so that a narrowed grant gains nothing by a new offer.
 func (o *Offer) InheritPrivateMemory(r storage.Reader, p *Peering) error {
-	if !feature.PrivateMemory.Enabled(r) {
-		return nil
-	}
 	if _, exists := p.Export(o.PartnerTenantID); !exists {
 		o.setMemoryRight(memoryIncluded)
 		return nil
@@ -141,10 +137,6 @@ func (c grantChange) apply(right memoryRight) memoryRight {
 // narrowMemory ends the private memory of the grants that get other memory scopes from the new
 // exports, or lose one of the OfferScopes.
 func narrowMemory(tx storage.Tx, peeringID string, exports []Grant) error {
-	if !feature.PrivateMemory.Enabled(tx) {
-		return nil
-	}
-
 	before, err := GetPeering(tx, peeringID)
 	if err != nil {
 		return err

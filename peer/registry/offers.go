@@ -37,8 +37,8 @@ type Offer struct {
 	Stream bool `json:"stream,omitempty"`
 	// FollowRetention says that a customer's runs of the agent get the seller's retention period.
 	FollowRetention bool `json:"follow_retention,omitempty"`
-	// SharedNamespaces are those for which ShareMemory was given, sorted. They are nil before
-	// feature.SharedNamespaces, and the consent then covers any.
+	// SharedNamespaces are those for which ShareMemory was given, sorted. They are nil in an old
+	// offer that the migration had no room for, and the consent then covers any.
 	SharedNamespaces []string `json:"shared_namespaces,omitzero"`
 	// PrivateMemory is true while the partner's runs may use private memory without the grant's memory
 	// scopes, and false once the operator has removed one of those. With nil, the grant alone decides.

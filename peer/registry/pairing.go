@@ -289,7 +289,7 @@ func (a *PeeringAccept) apply(tx storage.Tx) error {
 	}
 	if a.URL != "" {
 		p.Addresses = []string{a.URL}
-		if err := validEndpoints(tx, p.Addresses); err != nil {
+		if err := trust.ValidEndpoints(p.Addresses); err != nil {
 			return err
 		}
 	}

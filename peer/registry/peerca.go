@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -22,7 +21,7 @@ type PeerCAs struct {
 // follow adopts what the nodes of the other organisation announce about their CAs. An announcement that nothing vouches for is ignored:
 // what is trusted stays, and the node's other data is still needed.
 func (p *Peering) follow(tx storage.Tx, a *PeerCAs, by tenancy.By) (changed bool, err error) {
-	if a == nil || len(a.Bundle)+len(a.Endorsements) > maxBundle || feature.CAReplacement.Require(tx) != nil {
+	if a == nil || len(a.Bundle)+len(a.Endorsements) > maxBundle {
 		return false, nil
 	}
 	next, err := trust.Follow(p.Bundle, trust.Announcement{Bundle: []byte(a.Bundle), Endorsements: []byte(a.Endorsements)}, tx.Now())
@@ -53,9 +52,6 @@ type PeeringCA struct {
 }
 
 func setPeeringCA(tx storage.Tx, c PeeringCA) (Peering, error) {
-	if err := feature.CAReplacement.Require(tx); err != nil {
-		return Peering{}, err
-	}
 	p, err := GetPeering(tx, c.PeeringID)
 	switch {
 	case err != nil:

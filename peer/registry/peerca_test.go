@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
@@ -24,23 +23,7 @@ type follower struct {
 func newFollower(t *testing.T) *follower {
 	t.Helper()
 	acme, globex, _ := paired(t)
-	older := storage.Define(globex.reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
-		tx.Set(feature.VersionKey, []byte(v))
-		return none, nil
-	})
-	if _, _, err := older.Do(t.Context(), globex.store, "", "4"); err != nil {
-		t.Fatal(err)
-	}
 	return &follower{cell: globex, acme: acme, members: globex.members, reports: registry.DefineReports(globex.reg)}
-}
-
-// upgrade makes globex use the store version with which it follows peers.
-func (f *follower) upgrade() {
-	f.t.Helper()
-	m := registry.Member{StackID: "stk_g", ServerID: "stk_g.1", ClusterAddr: "a:1", StoreVersion: int(feature.CAReplacement)}
-	if _, _, err := f.members.AddFirstMember.Do(f.t.Context(), f.store, "", m); err != nil {
-		f.t.Fatal(err)
-	}
 }
 
 // hear gives globex a report of one of acme's nodes, and returns the peering as it is then.
@@ -89,10 +72,6 @@ func TestFollow(t *testing.T) {
 	second, endorsement := renewal(t, first)
 	third, another := renewal(t, second)
 	old, now, later := first.CA.CertificatePEM(), second.CA.CertificatePEM(), third.CA.CertificatePEM()
-	if p := f.hear(join(now, old), endorsement); !bytes.Equal(p.Bundle, old) {
-		t.Fatal("a cluster whose members may not understand it has followed")
-	}
-	f.upgrade()
 	foreign := trusttest.New(t, "initech.test")
 	stranger, forged := renewal(t, trusttest.New(t, "acme.test"))
 	for _, step := range []struct {
@@ -135,10 +114,6 @@ func TestSetCA(t *testing.T) {
 		return err
 	}
 	next := trusttest.New(t, "acme.test").CA.CertificatePEM()
-	if err := set("prg_1", next); !fault.Is(err, fault.UnsupportedCapability) {
-		t.Errorf("a cluster that is being upgraded: %v", err)
-	}
-	f.upgrade()
 	if err := set("prg_none", next); !fault.Is(err, fault.NotFound) {
 		t.Errorf("an unknown peering: %v", err)
 	}

@@ -155,7 +155,7 @@ func (all *peerings) add(one Peering) {
 		all.byBuyer[one.Local.BuyerID] = append(all.byBuyer[one.Local.BuyerID], one.ID)
 		return
 	}
-	if id.IsLocalPeering(one.ID) { // paired by an earlier release; its runs would be taken for local ones
+	if id.IsLocalPeering(one.ID) { // paired before such ids were reserved; its runs would be taken for local ones
 		return
 	}
 	all.list = append(all.list, one)

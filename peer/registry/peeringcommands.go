@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -35,7 +34,6 @@ type PeeringCommands struct {
 	SetAddresses storage.Call[PeeringChange, Peering]
 	SetCA        storage.Call[PeeringCA, Peering]
 
-	// These need feature.Introductions.
 	SetConsent      storage.Call[ConsentChange, Peering]
 	PutRequest      storage.Call[StoredRequest, struct{}]
 	DeclineRequests storage.Call[RequestDecline, struct{}]
@@ -198,10 +196,7 @@ func setExports(tx storage.Tx, c PeeringChange) (Peering, error) {
 	if err := ValidateExports(c.Grants); err != nil {
 		return Peering{}, err
 	}
-	if err := CheckJournals(tx, c.Grants); err != nil {
-		return Peering{}, err
-	}
-	if err := RequireBudgets(tx, c.Grants); err != nil {
+	if err := checkJournals(c.Grants); err != nil {
 		return Peering{}, err
 	}
 	for i := range c.Grants {
@@ -233,7 +228,7 @@ func setImports(tx storage.Tx, c PeeringChange) (Peering, error) {
 }
 
 func setAddresses(tx storage.Tx, c PeeringChange) (Peering, error) {
-	if err := validEndpoints(tx, c.Addresses); err != nil {
+	if err := trust.ValidEndpoints(c.Addresses); err != nil {
 		return Peering{}, err
 	}
 	if p, err := GetPeering(tx, c.PeeringID); err == nil && p.State == PeeringInvited {
@@ -241,14 +236,6 @@ func setAddresses(tx storage.Tx, c PeeringChange) (Peering, error) {
 			p.ID)
 	}
 	return set(tx, &c, "peering.addresses", func(p *Peering) *[]string { return &p.Addresses }, c.Addresses)
-}
-
-// validEndpoints checks the addresses of a peering. Earlier releases can't dial a URL.
-func validEndpoints(r storage.Reader, addresses []string) error {
-	if err := trust.ValidEndpoints(addresses); err != nil || !slices.ContainsFunc(addresses, trust.IsURL) {
-		return err
-	}
-	return feature.Tunnels.Require(r)
 }
 
 func (c *PeeringChange) grants() []Grant {

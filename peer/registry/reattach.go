@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -72,9 +71,6 @@ func (c *PeeringCommands) reattach(tx storage.Tx, a Reattachment) (PeeringResult
 
 // check returns the peering, if it can be reattached.
 func (a *Reattachment) check(r storage.Reader) (Peering, error) {
-	if err := feature.Reattachment.Require(r); err != nil {
-		return Peering{}, err
-	}
 	p, err := GetPeering(r, a.PeeringID)
 	if err != nil {
 		return p, err

@@ -3,7 +3,6 @@ package registry
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -14,7 +13,7 @@ import (
 // maxDigest limits the digest of an offer, in bytes.
 const maxDigest = 256
 
-// Sent are capabilities as they go to a peer. Earlier releases take "agents" for a complete list, so one
+// Sent are capabilities as they go to a peer. A peer may take "agents" for a complete list, so one
 // that is omitted for some tenants has another name.
 type Sent struct {
 	Capabilities
@@ -29,19 +28,6 @@ func (c *Capabilities) ForPeer() Sent {
 		sent.Agents = nil
 	}
 	return sent
-}
-
-// DropDetails removes what a store without feature.ReportDetails can't keep. It modifies no shared list.
-func (c *Capabilities) DropDetails() {
-	if len(c.AgentsOmittedFor) > 0 {
-		c.Agents = nil
-		c.AgentsOmittedFor = nil
-	}
-
-	c.Offers = slices.Clone(c.Offers)
-	for i := range c.Offers {
-		c.Offers[i].Unavailable = nil
-	}
 }
 
 // Reported are capabilities as a peer sends them. Grants and offers are decoded one by one, so that

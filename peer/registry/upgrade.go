@@ -46,7 +46,7 @@ func (m migrations) finalize(tx storage.Tx, f Finalization) (done Finalized, err
 			return err
 		}
 		if len(u.Behind) > 0 {
-			return u.Refusal()
+			return u.refusal()
 		}
 		_, err = m.raiseVersion(tx, f.By)
 		return err
@@ -54,8 +54,8 @@ func (m migrations) finalize(tx storage.Tx, f Finalization) (done Finalized, err
 	return done, err
 }
 
-// Refusal returns the error that says why the upgrade can't become final: some members are behind.
-func (u Upgrade) Refusal() error {
+// refusal returns the error that says why the upgrade can't become final: some members are behind.
+func (u Upgrade) refusal() error {
 	return fault.New(fault.UnsupportedCapability,
 		"The upgrade to store version %d can't be finalised because these members don't support it: %s. Upgrade or remove "+
 			"them first.",

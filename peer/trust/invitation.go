@@ -27,7 +27,7 @@ const (
 	// MaxAddress is the maximum length of a HOST:PORT, in bytes.
 	MaxAddress     = 255 + 1 + 5
 	invitationForm = 1
-	// urlForm is the form of an invitation with a URL, which earlier releases refuse as another version.
+	// urlForm is the form of an invitation with a URL, which a peer without tunnels refuses as another version.
 	urlForm = 2
 )
 

@@ -2,7 +2,6 @@ package tunnel
 
 import (
 	"context"
-	"errors"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -52,9 +51,6 @@ func (s *Server) answerMember(conn net.Conn) {
 
 // borrow asks the other members for a stream, in random order, and takes the first that is offered.
 func (s *Server) borrow(ctx context.Context, peeringID string) (net.Conn, error) {
-	if !s.o.Enabled() {
-		return nil, errors.New("can't use a tunnel to the peer: this cluster's upgrade is not final; run 'agentos cluster finalize'")
-	}
 	members := s.o.Members()
 	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 	ctx, cancel := context.WithCancel(ctx)

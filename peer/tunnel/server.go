@@ -42,8 +42,6 @@ type ServerOptions struct {
 	Peerings Peerings
 	// ClusterID is the id of this cluster.
 	ClusterID string
-	// Enabled reports whether all members can use tunnels.
-	Enabled func() bool
 	// Members returns the stack ids of the other members that are alive.
 	Members func() []string
 	// DialMember opens a connection that the member's Server gets from ServeMembers.
@@ -224,8 +222,6 @@ func (s *Server) add(t *inbound, h hello) (refused string) {
 		return fmt.Sprintf("the peering is with the cluster %s, not with %.64q", peering.ClusterID, h.From)
 	case h.To != s.o.ClusterID:
 		return fmt.Sprintf("connected to cluster %s, expected %.64q", s.o.ClusterID, h.To)
-	case !s.o.Enabled():
-		return "the cluster's upgrade has not been finalised"
 	case len(s.tunnels[peering.ID]) >= maxTunnels:
 		return fmt.Sprintf("the peering has reached its limit of %d tunnels to this node", maxTunnels)
 	}

@@ -19,7 +19,7 @@ const maxMessage = 1 << 10
 type hello struct {
 	From string `json:"from_cluster_id"`
 	To   string `json:"to_cluster_id"`
-	// InstanceID is that of the caller's process; earlier releases have none.
+	// InstanceID is that of the caller's process. It is optional.
 	InstanceID string `json:"instance_id,omitempty"`
 }
 

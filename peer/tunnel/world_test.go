@@ -112,7 +112,7 @@ func (o *org) members(t *testing.T, count int) []*member {
 			Listener: listen(t), Credentials: o.Node("agentos-0"), Bundles: o.bundle, KnownBundles: o.bundle,
 		})
 		m.Server = tunnel.NewServer(tunnel.ServerOptions{
-			Peerings: o, ClusterID: "clu_" + o.name, Enabled: func() bool { return true },
+			Peerings: o, ClusterID: "clu_" + o.name,
 			Members: func() []string { return slices.Delete(slices.Clone(names), i, i+1) },
 			DialMember: func(ctx context.Context, name string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, "tcp", name)

@@ -96,8 +96,8 @@ func TestAudit_Retention(t *testing.T) {
 	if first != 1 {
 		t.Fatalf("the first record is %d, and nobody has set a period", first)
 	}
-	if out := d.CLI(t, "audit", "retention", "--tenant", tn.ID, "--keep", "1s", "--yes-really"); out.Code != 0 || !strings.Contains(out.Stderr, "earlier releases") {
-		t.Fatalf("exit code %d, and no warning:\n%s", out.Code, out.Stderr)
+	if out := d.CLI(t, "audit", "retention", "--tenant", tn.ID, "--keep", "1s", "--yes-really"); out.Code != 0 {
+		t.Fatalf("exit code %d:\n%s", out.Code, out.Stderr)
 	}
 	rest := whole
 	if !harness.Poll(soon, 200*time.Millisecond, func() bool { rest, first = export(); return first > 1 }) {

@@ -17,20 +17,10 @@ var budgets = &objects{
 		Noun: "budget", Path: "/v1/budgets", IDField: "budget_id", ReadOnly: []string{"tenant_id", "created_at", "updated_at"},
 	},
 	empty: func() any { return new(client.BudgetRule) },
-	Blank: `{"per": "user", "window": "month"}`, fields: objectform.Budget,
-	begin: func(q *request, blank string) string {
-		if q.canLowerCaps() {
-			return `{"per": "user", "window": "month", "lower_cap": true}`
-		}
-		return blank
-	},
+	Blank: `{"per": "user", "window": "month", "lower_cap": true}`, fields: objectform.Budget,
 	line: func(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, bool) {
 		return objectLine{ID: decoded[client.BudgetRule](raw).BudgetID}, true
 	},
-}
-
-func (q *request) canLowerCaps() bool {
-	return q.c.o.CanLowerCaps != nil && q.c.o.CanLowerCaps(q.r.Context())
 }
 
 // budgetsView is the view of budgets.html.

@@ -60,10 +60,6 @@ type Options struct {
 	VerifyAudit func(records io.Reader, head json.RawMessage) (checked int, deleted uint64, err error)
 	// Reader returns whose a valid key is. Without it, or if it doesn't know, pages also offer what the API may refuse.
 	Reader func(ctx context.Context, key string) (r Reader, known bool)
-	// CanLowerCaps reports whether the cluster accepts a budget's lower_cap, which forms then preselect. It may be nil.
-	CanLowerCaps func(ctx context.Context) bool
-	// CanAvoidTargets is the same for a route's on_failure and sticky.
-	CanAvoidTargets func(ctx context.Context) bool
 	// Issuers sign people in who have no key; nil if there are none.
 	Issuers Issuers
 	// Sessions stores the tokens of issuers. Without it, they are in the cookie.

@@ -52,9 +52,8 @@ func (q *request) ui() *ui.Request {
 	return &ui.Request{
 		Request: q.r, API: q.api, TenantID: q.session.TenantID, Organization: q.c.o.Organization,
 		AdminAPI: q.c.o.Operators, AdminURL: q.c.o.AdminURL, May: q.rights().May, Show: q.showPage, Open: q.open,
-		CanLowerCaps: q.canLowerCaps,
-		CellFormats:  q.c.o.CellFormats,
-		Detour:       detour{q},
+		CellFormats: q.c.o.CellFormats,
+		Detour:      detour{q},
 	}
 }
 

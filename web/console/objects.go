@@ -302,9 +302,6 @@ func (o *objects) create(q *request, objectID, text string) (*client.Answer, err
 		return nil, err
 	}
 	a, err := o.store(q, objectID, text, client.Call{IfNoneMatch: "*"})
-	if fault.Is(err, fault.UnsupportedCapability) { // a member of the cluster doesn't know preconditions yet
-		a, err = o.store(q, objectID, text, client.Call{})
-	}
 	if overtaken(err) {
 		err = o.taken(objectID)
 	}

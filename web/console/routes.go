@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
-	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/objectform"
 	"github.com/nexixai/agentos/web/console/internal/targets"
 )
@@ -25,10 +24,11 @@ var routes = &objects{
   "targets": [{"organization": "", "max_data_classification": "internal"}],
   "redact": "pol_default",
   "no_client_tools": true,
-  "on_lost": "fail"
+  "on_lost": "fail",
+  "on_failure": "avoid",
+  "sticky": "session"
 }`,
-	begin: withFailover,
-	line:  routeLine, fields: objectform.Route, settle: settleRoute,
+	line: routeLine, fields: objectform.Route, settle: settleRoute,
 	beside: func(q *request, v *objectView, raw json.RawMessage) error {
 		v.Route = newRouteCard(raw, v.nonRedacting)
 		v.Route.Exists = q.exists
@@ -36,18 +36,6 @@ var routes = &objects{
 	},
 	annotate: markFaultyRoutes,
 	page:     showRoute,
-}
-
-// withFailover presets the options with which a new route avoids failing targets, unless a member of an
-// earlier release would make the cluster refuse them.
-func withFailover(q *request, blank string) string {
-	if q.c.o.CanAvoidTargets == nil || !q.c.o.CanAvoidTargets(q.r.Context()) {
-		return blank
-	}
-
-	route := form.Set(json.RawMessage(blank), "on_failure", json.RawMessage(`"avoid"`))
-	route = form.Set(route, "sticky", json.RawMessage(`"session"`))
-	return definition(route, nil)
 }
 
 // settleRoute adds and removes the targets that a route's form asks for.

@@ -11,7 +11,7 @@ import (
 
 // Sessions stores the tokens of sessions that began at an issuer, for all nodes of a cluster.
 type Sessions interface {
-	// Create returns fault.UnsupportedCapability if the cluster can't store sessions yet.
+	// Create stores a session until it ends.
 	Create(ctx context.Context, tenantID, principalID string, value []byte, ends time.Time) (id string, err error)
 	// Get returns fault.NotFound for a session that has ended.
 	Get(ctx context.Context, tenantID, id string) ([]byte, error)
@@ -40,8 +40,7 @@ func (c *Console) storedTokens(s *session) credential.Record[tokens, *tokens] {
 	}
 }
 
-// storeTokens moves the tokens of a new session to the cluster. While the cluster can't store them,
-// they stay in the cookie.
+// storeTokens moves the tokens of a new session to the cluster.
 func (q *request) storeTokens() error {
 	s, ctx := q.session, q.r.Context()
 	if s.Login == nil || q.c.o.Sessions == nil {
@@ -56,11 +55,11 @@ func (q *request) storeTokens() error {
 		who, _ = q.c.o.Reader(ctx, s.Key)
 	}
 	id, err := q.c.o.Sessions.Create(ctx, s.TenantID, who.PrincipalID, sealed, s.Ends)
-	if err == nil {
-		s.StoredAs = id
-	} else if !fault.Is(err, fault.UnsupportedCapability) {
+	if err != nil {
 		return err
 	}
+
+	s.StoredAs = id
 	return nil
 }
 

@@ -66,7 +66,7 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 	if err := q.Need("platform:admin"); err != nil {
 		return err
 	}
-	blank := draft{TenantID: q.Query("tenant"), AgentID: q.Query("agent"), Journal: "withheld", Budget: newBudget(q)}
+	blank := draft{TenantID: q.Query("tenant"), AgentID: q.Query("agent"), Journal: "withheld", Budget: newBudget()}
 	p := &ui.FormPage{Title: "Make an offer", Button: "Offer", Parent: "Offers", ParentPath: ui.Path("offers")}
 	addsCustomer := toCustomer && q.Query("to") == ""
 

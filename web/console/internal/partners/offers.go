@@ -83,7 +83,7 @@ type budget struct {
 	LowerCap   bool     `json:"lower_cap"`
 }
 
-func newBudget(q *ui.Request) budget { return budget{Window: "month", LowerCap: q.CanLowerCaps()} }
+func newBudget() budget { return budget{Window: "month", LowerCap: true} }
 
 func (b budget) ofGrant() *client.GrantBudget {
 	if b.MaxCostUSD == nil {
@@ -110,7 +110,7 @@ func editBudget(q *ui.Request) error {
 	if i < 0 {
 		return fault.New(fault.NotFound, "This tenant has no grant yet. Making an offer to the tenant creates a grant.")
 	}
-	grant, buyer, stored := &peering.Exports[i], peering.Organization, limits{Budget: newBudget(q)}
+	grant, buyer, stored := &peering.Exports[i], peering.Organization, limits{Budget: newBudget()}
 	if peering.Local != nil {
 		buyer = localPrefix + grant.TenantID
 	}

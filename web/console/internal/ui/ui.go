@@ -61,8 +61,6 @@ type Request struct {
 	AdminAPI bool
 	// AdminURL is the base URL of the listener that always does.
 	AdminURL string
-	// CanLowerCaps reports whether the cluster accepts a budget's lower_cap.
-	CanLowerCaps func() bool
 	// May reports whether calls that need a scope are worth offering. The API decides.
 	May  func(scope string) bool
 	Show func(Page) error
