@@ -14,7 +14,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/metric"
-	"github.com/nexixai/agentos/node/internal/metrics"
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -119,7 +118,6 @@ func (n *Node) clusterMetrics() {
 	for _, state := range []gossip.State{gossip.Alive, gossip.Dead, gossip.Left} {
 		count := func() float64 { return float64(n.cluster.gossip.Count(state)) }
 		m.Labeled("gossip_members", "Nodes by gossip state, including this one.", prometheus.Labels{"state": string(state)}, count)
-		m.Gauge("gossip_members_"+string(state), metrics.FormerHelp, count)
 	}
 	m.Gauge("duplicate_identities", "Nodes of this cluster or of peers whose identity a second process used in the last ten minutes.",
 		func() float64 { return float64(len(n.duplicateWarnings())) })
@@ -127,7 +125,7 @@ func (n *Node) clusterMetrics() {
 		func() float64 { return float64(w.runs.Retention.Held()) })
 	m.Gauge("postgres_refused_runs", "Runs that PostgreSQL has refused, and that were neither retried nor released.", n.refusedRuns)
 	m.Gauge("postgres_runs_missing", "1 while PostgreSQL lacks runs that retention has deleted.", n.runsMissing)
-	m.Total("gossip_dropped_total", "Dropped gossip packets, streams and claims: wrong label or key, malformed, or over a limit.", n.cluster.gossip.Dropped, "gossip_dropped")
+	m.Total("gossip_dropped_total", "Dropped gossip packets, streams and claims: wrong label or key, malformed, or over a limit.", n.cluster.gossip.Dropped)
 	m.Registry.MustRegister(metric.Read(func(set metric.Set) {
 		if leads() { // the others don't ask all members
 			n.memberMetrics(set)
@@ -164,7 +162,7 @@ func (n *Node) peerMetrics() {
 	for name, refused := range map[string]func() int64{
 		"cluster": n.cluster.transport.Refused, "federation": n.federation.listener.Refused,
 	} {
-		m.Total(name+"_listener_refused_total", "Callers that the "+name+" listener rejected before it read a request.", refused, name+"_listener_refused", name+"_door_refused")
+		m.Total(name+"_listener_refused_total", "Callers that the "+name+" listener rejected before it read a request.", refused)
 	}
 	m.Gauge("peers_reachable", "Nodes of other organisations that respond to this node.", func() float64 {
 		answering, _ := n.federation.peers.Count()

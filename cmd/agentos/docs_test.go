@@ -116,13 +116,6 @@ idempotency key, so that a retry creates no second one.
 		fmt.Fprintf(&b, "| %d | %s |\n", c.code, c.meaning)
 	}
 	root := testApp().Root()
-	b.WriteString("\n## Former names\n\nThese keep working in place of a command's last word.\n\n" +
-		"| command | former names |\n|---|---|\n| every `get` | `show` |\n")
-	each(root, func(cmd *cobra.Command) {
-		if names := strings.Join(cmd.Aliases, "`, `"); names != "" && names != "show" {
-			fmt.Fprintf(&b, "| `%s` | `%s` |\n", cmd.CommandPath(), names)
-		}
-	})
 	b.WriteString("\n## Flags of every command\n\n")
 	flags(&b, root.PersistentFlags())
 	each(root, func(cmd *cobra.Command) {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/stable"
 )
 
 var (
@@ -71,13 +72,19 @@ func TestDocuments_commands(t *testing.T) {
 	})
 }
 
-// Every command line in the documents of the latest release still names a command and its flags.
+// Every command line in the documents of the latest release still names a command and its flags,
+// unless the changelog names its removal.
 func TestDocuments_releasedCommands(t *testing.T) {
 	t.Parallel()
+	removed, err := stable.ReadRemovals("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	root := rootWithHelp()
 	eachDocumented(t, harness.Checkout(t, harness.LatestRelease), func(file, command string, short bool) {
 		err := checkMention(root, command)
-		if err != nil && !errors.Is(err, errFormerName) && !short && !prose.MatchString(command) {
+		if err != nil && !short && !prose.MatchString(command) && !removed.Covers("agentos "+command) {
 			t.Errorf("%s: %.80s: %v", file, command, err)
 		}
 	})

@@ -32,12 +32,13 @@ func TestGrammar_verbs(t *testing.T) {
 	each(testApp().Root(), func(group *cobra.Command) {
 		taken := map[string]bool{}
 		for _, cmd := range group.Commands() {
-			for _, name := range append([]string{cmd.Name()}, cmd.Aliases...) {
-				if taken[name] {
-					t.Errorf("%s has two commands called %s", group.CommandPath(), name)
-				}
-				taken[name] = true
+			if taken[cmd.Name()] {
+				t.Errorf("%s has two commands called %s", group.CommandPath(), cmd.Name())
 			}
+			if len(cmd.Aliases) > 0 {
+				t.Errorf("%s has the aliases %v, want entries in package guesses", cmd.CommandPath(), cmd.Aliases)
+			}
+			taken[cmd.Name()] = true
 		}
 		if !group.HasParent() || !group.HasSubCommands() {
 			return

@@ -82,21 +82,21 @@ func stringOf(n ast.Node) string {
 }
 
 // checkMention checks the command that text begins with, and the flags in the same clause.
-// It returns errFormerName if all is well but for an alias.
-func checkMention(cmd *cobra.Command, text string) (err error) {
+// It returns errFormerName for the former name of a command.
+func checkMention(cmd *cobra.Command, text string) error {
 	words := strings.Fields(endOfClause.Split(text+" ", 2)[0])
 	for ; len(words) > 0 && cmd.HasSubCommands(); words = words[1:] {
 		sub, _, _ := cmd.Find(words[:1])
 		if sub != cmd {
-			if cmd = sub; cmd.Name() != words[0] {
-				err = fmt.Errorf("%w: got %s, want %s", errFormerName, words[0], cmd.Name())
-			}
+			cmd = sub
+		} else if successor := successorOf(cmd, words[0]); successor != "" {
+			return fmt.Errorf("%w: got %s, want %s", errFormerName, words[0], successor)
 		} else if cmd.HasLocalFlags() && cmd.HasParent() { // a command in its own right
 			break
 		} else if commandWord.MatchString(words[0]) {
 			return fmt.Errorf("%s has no command %s", cmd.CommandPath(), words[0])
 		} else {
-			return err // the command is a variable
+			return nil // the command is a variable
 		}
 	}
 	for _, word := range words {
@@ -104,5 +104,5 @@ func checkMention(cmd *cobra.Command, text string) (err error) {
 			return fmt.Errorf("%s has no flag %s", cmd.CommandPath(), m[0])
 		}
 	}
-	return err
+	return nil
 }

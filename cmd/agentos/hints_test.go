@@ -91,10 +91,10 @@ func (d trial) listHints(t *testing.T) {
 		"runs create --agent agt_nope --text x":                            "agt_sample_echo_v1",
 		"agents get agt_nope":                                              "agt_sample_echo_v1",
 		"tools get tool.nope":                                              "tool.echo",
-		"policy check --ruleset pol_nope --text x":                         "pol_default",
+		"rulesets check --ruleset pol_nope --text x":                       "pol_default",
 		"tenants get tnt_nope":                                             "tnt_isolation",
 		"receipts get run_nope":                                            "STATUS",
-		"models show nope":                                                 "builtin",
+		"models get nope":                                                  "builtin",
 		"schedules get sch_nope":                                           "SCHEDULE",
 		"webhooks get whk_nope":                                            "WEBHOOK",
 		"routes get rte_nope":                                              "ROUTE",
@@ -110,7 +110,7 @@ func (d trial) listHints(t *testing.T) {
 
 // The suggested role is allowed to, and no suggested command uses the key that was refused.
 func (d trial) keyHints(t *testing.T, url string) {
-	for line, role := range map[string]string{"tenants list": "platform_admin", "policy list": "tenant_admin"} {
+	for line, role := range map[string]string{"tenants list": "platform_admin", "rulesets list": "tenant_admin"} {
 		d.run(t, 4, line+" --as tenant_user", "has this permission: --as "+role+"\n")
 		d.run(t, 0, line+" --as "+role)
 		d.follow(t, d.run(t, 4, line+" --api-url "+url+" --key-file "+d.key("tenant_user"), "--role "+role))

@@ -96,7 +96,7 @@ func TestPeers_usable(t *testing.T) {
 			t.Errorf("%+v: exit code %d, %s", c, code, voice)
 		}
 		const grant = "their tnt_b may run agt_x limits max-runs=5 max-class=internal"
-		if out, _, _ = told(t, node, "peers", "show", "stk_g"); !strings.Contains(squeeze(out), grant) {
+		if out, _, _ = told(t, node, "peers", "get", "stk_g"); !strings.Contains(squeeze(out), grant) {
 			t.Errorf("got\n%s\nwant %q", out, grant)
 		}
 	}
@@ -109,14 +109,14 @@ func TestPeers_usable(t *testing.T) {
 func TestPeering_invitations(t *testing.T) {
 	out, _, _ := told(t, map[string]string{"GET /v1/federation/peerings": `{"peerings":[
 		{"peering_id":"prg_1","state":"invited","created_at":"2026-01-01T00:00:00Z","invitation_expires_at":"2026-01-02T00:00:00Z"},
-		{"peering_id":"prg_2","state":"invited","created_at":"2026-01-01T00:00:00Z","invitation_expires_at":"2999-01-02T00:00:00Z"}],"next_cursor":null}`}, "peering", "list")
+		{"peering_id":"prg_2","state":"invited","created_at":"2026-01-01T00:00:00Z","invitation_expires_at":"2999-01-02T00:00:00Z"}],"next_cursor":null}`}, "peerings", "list")
 	if !strings.Contains(out, "prg_1    expired") || !strings.Contains(out, "prg_2    invited") || !strings.Contains(out, "2999-01-02T00:00:00Z\n") {
-		t.Errorf("peering list:\n%s", out)
+		t.Errorf("peerings list:\n%s", out)
 	}
 	_, voice, code := told(t, map[string]string{
 		"POST /v1/federation/peerings": `{"error":{"code":"dependency_unavailable","message":"The listener can't be reached.","details":{"service":"federation","peer":"acme"}}}`,
-	}, "peering", "accept", "aiv_x")
+	}, "peerings", "accept", "aiv_x")
 	if code != cli.ExitUnreachable || !strings.Contains(voice, "federation listeners reachable") {
-		t.Errorf("peering accept: exit code %d, %s", code, voice)
+		t.Errorf("peerings accept: exit code %d, %s", code, voice)
 	}
 }

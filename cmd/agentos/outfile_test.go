@@ -22,9 +22,9 @@ var writers = map[string]struct {
 	args     []string
 	replaces bool
 }{
-	"keys issue":           {[]string{"keys", "issue", "--principal", "svc_ci"}, false},
+	"keys create":          {[]string{"keys", "create", "--principal", "svc_ci"}, false},
 	"keys rotate":          {[]string{"keys", "rotate", "key_1"}, true},
-	"peering invite":       {[]string{"peering", "invite"}, false},
+	"peerings create":      {[]string{"peerings", "create"}, false},
 	"cluster token create": {[]string{"cluster", "token", "create"}, false},
 	"backup":               {[]string{"backup"}, true},
 }

@@ -27,7 +27,7 @@ func TestPeeringStatement_restored(t *testing.T) {
 		"GET /v1/federation/peerings/globex/statements": `{"month":"2026-12","statements":[` + strings.Join(all, ",") + `]}`,
 		"GET /v1/federation/peerings/prg_1":             `{"peering":{"state":"active","former_cluster_ids":["clu_g0"]}}`,
 		"GET /v1/admin/cluster":                         `{"cluster":{"cluster_id":"clu_a1"}}`,
-	}, "peering", "statement", "globex")
+	}, "peerings", "statement", "globex")
 	got := strings.Join(regexp.MustCompile(`ldg_\d|previous|total\b|\d runs?`).FindAllString(out, -1), " ")
 	if got != "ldg_4 4 runs previous ldg_2 2 runs total 6 runs ldg_3 3 runs previous ldg_1 1 run total 4 runs" {
 		t.Errorf("%s\n%s%s", got, out, voice)
@@ -37,11 +37,11 @@ func TestPeeringStatement_restored(t *testing.T) {
 func TestPeeringStatement_noRuns(t *testing.T) {
 	node := map[string]string{"GET /v1/federation/peerings/globex/statements": `{"month":"2026-12","statements":[]}`}
 	path := filepath.Join(t.TempDir(), "out")
-	_, voice, code := told(t, node, "peering", "statement", "globex", "--export", path)
+	_, voice, code := told(t, node, "peerings", "statement", "globex", "--export", path)
 	if code != cli.ExitNotFound || !strings.Contains(voice, "nothing was exported") {
 		t.Errorf("--export: code %d\n%s", code, voice)
 	}
-	_, voice, code = told(t, node, "peering", "statement", "globex", "--csv", path)
+	_, voice, code = told(t, node, "peerings", "statement", "globex", "--csv", path)
 	if text, _ := os.ReadFile(path); code != 0 || strings.Count(string(text), "\n") != 1 {
 		t.Errorf("--csv: code %d, %q\n%s", code, text, voice)
 	}

@@ -14,13 +14,13 @@ import (
 )
 
 func (d trial) charsets(t *testing.T) {
-	add := "files add " + d.write(t, "ru.csv", "\xf2\xee\xe2\xe0\xf0;\xf6\xe5\xed\xe0\r\n")
+	add := "files create " + d.write(t, "ru.csv", "\xf2\xee\xe2\xe0\xf0;\xf6\xe5\xed\xe0\r\n")
 	d.run(t, 2, add, "as UTF-8 or Windows-1252", "--charset")
 	d.run(t, 0, "files list", "!ru.csv")
 	d.run(t, 2, add+" --charset martian", "must be a known encoding")
 	d.run(t, 0, add+" --charset koi8-r", "koi8-r")
 	d.run(t, 0, add+" --charset cp1251", "windows-1251", "text/csv")
-	d.run(t, 0, "files add --charset cp1251 "+d.write(t, "utf8.csv", "товар"), "!windows-1251")
+	d.run(t, 0, "files create --charset cp1251 "+d.write(t, "utf8.csv", "товар"), "!windows-1251")
 	d.run(t, 0, "runs create --agent agt_sample_echo_v1 --watch --file @/ru.csv --charset cp1251", "товар;цена")
 	d.run(t, 1, "receipts verify @/ru.csv", "a CSV file because it is not signed", "--export")
 }
@@ -58,7 +58,7 @@ func (d trial) failedCalls(t *testing.T) {
 		call("tool.shop", excerpt...), call("tool.crm.find", excerpt...), "!"+call("tool.echo"))
 	d.run(t, 0, "runs list --since 2200-01-01", "!agt_shop")
 
-	d.put(t, "policy", "pol_db", "deny: [{name: db, pattern: locked}]")
+	d.put(t, "rulesets", "pol_db", "deny: [{name: db, pattern: locked}]")
 	d.put(t, "agents", "agt_shop", "name: s\ntool_ids: [tool.shop]\npolicy_id: pol_db")
 	call("tool.shop", "response is withheld by policy", "!is locked")
 	d.put(t, "agents", "agt_gone", "name: g\nonly_tool: tool.gone")
@@ -67,7 +67,7 @@ func (d trial) failedCalls(t *testing.T) {
 
 func (d trial) denyRules(t *testing.T) {
 	const rules = "redact: [email]\ndeny: [{name: a, pattern: falcon, direction: in}, {name: b, pattern: heron, direction: out}]"
-	d.put(t, "policy", "pol_birds", rules)
+	d.put(t, "rulesets", "pol_birds", rules)
 	d.put(t, "agents", "agt_only", "name: o\nonly_tool: tool.echo\npolicy_id: pol_birds")
 	ask := func(code int, word string, want ...string) {
 		t.Helper()
@@ -80,24 +80,24 @@ func (d trial) denyRules(t *testing.T) {
 	ask(8, "heron", "policy_blocked", "The tool was called", `!"status":"ok"`)
 
 	// A rule that is added while the call waits for its approval still stops it.
-	d.put(t, "policy", "pol_later", "redact: [email]")
+	d.put(t, "rulesets", "pol_later", "redact: [email]")
 	d.put(t, "agents", "agt_later", "name: l\nonly_tool: tool.echo\npolicy_id: pol_later")
 	made := d.run(t, 0, "runs create --agent agt_later --text falcon --require-approval tool.echo --output json")
 	runID, callID := regexp.MustCompile(`run_[0-9A-Z]{26}`).FindString(made), ""
 	for deadline := time.Now().Add(time.Minute); callID == "" && time.Now().Before(deadline); {
 		callID = regexp.MustCompile(`tcall_\w+`).FindString(d.run(t, 0, "calls list --output json --run "+runID))
 	}
-	d.put(t, "policy", "pol_later", rules)
+	d.put(t, "rulesets", "pol_later", rules)
 	d.run(t, 0, "calls approve "+runID+" "+callID)
 	d.run(t, 8, "runs watch --output json "+runID, "Nothing was sent", "!tool.call.requested")
 
-	const check = "policy check --ruleset pol_birds --text "
+	const check = "rulesets check --ruleset pol_birds --text "
 	d.run(t, 0, check+"falcon", "blocked")
 	d.run(t, 4, check+"falcon --fail-on blocked")
 	d.run(t, 0, check+"wren --fail-on redacted")
-	d.run(t, 0, "policy check --text 078-05-1120 --fail-on blocked")
-	d.run(t, 4, "policy check --text 078-05-1120 --fail-on redacted")
-	d.put(t, "policy", "pol_birds", rules+"\nreport_only: true")
+	d.run(t, 0, "rulesets check --text 078-05-1120 --fail-on blocked")
+	d.run(t, 4, "rulesets check --text 078-05-1120 --fail-on redacted")
+	d.put(t, "rulesets", "pol_birds", rules+"\nreport_only: true")
 	ask(0, "falcon heron")
 }
 

@@ -10,7 +10,7 @@ import (
 // Less than a second must not turn into the default, which is hours or days.
 func TestSecondsFlag(t *testing.T) {
 	for _, command := range []string{
-		"peering invite --ttl", "peering request initech --ttl", "cluster token create --ttl", "backup targets put t --every",
+		"peerings create --ttl", "peerings request initech --ttl", "cluster token create --ttl", "backup targets put t --every",
 	} {
 		for _, value := range []string{"500ms", "-500ms"} {
 			a := testApp()

@@ -30,7 +30,7 @@ func (d trial) boundWorkers(t *testing.T) {
 	d.put(t, "tools", "tool.records", tool+"config: {queue: bound}"+bind)
 	d.put(t, "tools", "tool.mixed", tool+"config: {queue: mixed}"+bind)
 	d.put(t, "tools", "tool.other", tool+"config: {queue: mixed}")
-	d.run(t, 0, "keys issue --principal svc_worker --role tenant_worker --out @/worker.key")
+	d.run(t, 0, "keys create --principal svc_worker --role tenant_worker --out @/worker.key")
 	env := func(name string) (string, bool) { return d.dir + "/state", name == "AGENTOS_STATE_DIR" }
 	for _, c := range []struct {
 		flags string

@@ -53,6 +53,7 @@ var importers = []struct{ library, pkg, why string }{
 var shared = []string{
 	"tests/fake/vendors", "tests/ports", "tests/seed", "tests/form", "tests/fake/mcpserver", "tests/fake/a2aserver",
 	"tests/fake/s3server", "tests/fake/collector", "tests/fake/issuer", "tests/harness", "tests/chromium",
+	"tests/stable",
 }
 
 func TestDirection(t *testing.T) {

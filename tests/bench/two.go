@@ -287,7 +287,7 @@ func (t *two) streamsNow(b *bench) (n float64) {
 	text := harness.NewClient(t.globex.Nodes[0].AdminURL(), "").Want(b.stage, 200, "GET", "/metrics", nil).Body
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "} ")
-		if strings.HasPrefix(name, "agentos_http_request_count{") && (strings.Contains(name, `/events"`) || strings.Contains(name, `runs:forward"`)) {
+		if strings.HasPrefix(name, "agentos_http_requests_total{") && (strings.Contains(name, `/events"`) || strings.Contains(name, `runs:forward"`)) {
 			var one float64
 			_, err := fmt.Sscan(value, &one)
 			b.check(err)

@@ -74,7 +74,7 @@ func pelted(t *testing.T, prepare func(c *harness.Cluster) []func(rnd *rand.Rand
 		if err != nil {
 			t.Fatalf("%s has ended: %v\n%s", n.Name, err, n.Output())
 		}
-		t.Logf("%s: %d MiB before, %d MiB at most, %d packets and streams dropped", n.Name, rss[i]>>20, got>>20, figure(t, n, "agentos_gossip_dropped"))
+		t.Logf("%s: %d MiB before, %d MiB at most, %d packets and streams dropped", n.Name, rss[i]>>20, got>>20, figure(t, n, "agentos_gossip_dropped_total"))
 		if got-rss[i] > maxGrowth {
 			t.Errorf("%s grew from %d to %d MiB", n.Name, rss[i]>>20, got>>20)
 		}
@@ -261,7 +261,7 @@ func TestGossip_Liar(t *testing.T) {
 				send(t, n, r.Packet(random(rnd, rnd.IntN(100))))
 			},
 			func(_ *rand.Rand, n *harness.Node) {
-				if got := figure(t, n, "agentos_gossip_members_alive"); got > 3+64 {
+				if got := figure(t, n, `agentos_gossip_members{state="alive"}`); got > 3+64 {
 					t.Errorf("gossip at %s holds %d nodes for alive", n.Name, got)
 				}
 				harness.Poll(100*time.Millisecond, 100*time.Millisecond, func() bool { return false })

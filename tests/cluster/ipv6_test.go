@@ -76,11 +76,11 @@ func TestMachines_IPv6Only(t *testing.T) {
 	m.start(c, "--join=[2001:db8::1]:8422 --join-secret-file=secret")
 	m.await(a, a, "cluster status", "voter  alive", 3)
 
-	if said := m.run(b, a, "peering invite --out invitation"); strings.Contains(said, "warning") {
+	if said := m.run(b, a, "peerings create --out invitation"); strings.Contains(said, "warning") {
 		t.Errorf("public addresses are warned of:\n%s", said)
 	}
-	m.run(globex, globex, "peering accept --token-file invitation")
-	m.run(globex, globex, "peering exports acme --add --tenant tnt_demo")
+	m.run(globex, globex, "peerings accept --token-file invitation")
+	m.run(globex, globex, "peerings exports acme --add --tenant tnt_demo")
 	m.run(a, a, "routes put rte_globex --agent agt_sample_echo_v1 --to globex")
 	m.await(globex, globex, "peers list --output json", `"reachable": true`, 4)
 
@@ -107,15 +107,15 @@ func TestMachines_AddressWarnings(t *testing.T) {
 		on            *harness.Host
 		command, want string
 	}{
-		{a, "peering invite --out invitation", "10.99.0.1:8421 can be reached only within your own network"},
-		{a, "peering invite --url https://agentos.prod.svc", "https://agentos.prod.svc can be reached only within your own network"},
-		{globex, "peering accept --token-file invitation", "127.0.0.1:8421 can be reached only from the node's own machine"},
+		{a, "peerings create --out invitation", "10.99.0.1:8421 can be reached only within your own network"},
+		{a, "peerings create --url https://agentos.prod.svc", "https://agentos.prod.svc can be reached only within your own network"},
+		{globex, "peerings accept --token-file invitation", "127.0.0.1:8421 can be reached only from the node's own machine"},
 	} {
 		if said := m.run(c.on, c.on, c.command); !strings.Contains(said, c.want) {
 			t.Errorf("%s does not warn with %q:\n%s", c.command, c.want, said)
 		}
 	}
-	if said := m.run(a, a, "peering invite --url https://agents.acme.example"); strings.Contains(said, "warning") {
+	if said := m.run(a, a, "peerings create --url https://agents.acme.example"); strings.Contains(said, "warning") {
 		t.Errorf("a public URL is warned of:\n%s", said)
 	}
 

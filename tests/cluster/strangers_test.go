@@ -63,7 +63,7 @@ func gossipers(t *testing.T, c *harness.Cluster, count int) {
 	for _, n := range c.Nodes {
 		got := 0
 		if !harness.Poll(bound, 50*time.Millisecond, func() bool {
-			got = figure(t, n, "agentos_gossip_members_alive")
+			got = figure(t, n, `agentos_gossip_members{state="alive"}`)
 			return got == count
 		}) {
 			t.Errorf("gossip at %s holds %d nodes for alive, want %d", n.Name, got, count)
@@ -179,10 +179,8 @@ func TestStrangers_ClusterListener(t *testing.T) {
 		if lines := strings.Count(n.Output(), "cluster listener refused a connection"); lines == 0 || lines > 10 {
 			t.Errorf("%s has %d lines about the strangers; want some, and not one for each of %d", n.Name, lines, tries/3)
 		}
-		for _, name := range []string{"agentos_cluster_listener_refused", "agentos_cluster_door_refused"} { // the second is the earlier name
-			if got := figure(t, n, name); got < tries/3 {
-				t.Errorf("%s counts %d refusals in %s, want %d at least", n.Name, got, name, tries/3)
-			}
+		if got := figure(t, n, "agentos_cluster_listener_refused_total"); got < tries/3 {
+			t.Errorf("%s counts %d refusals, want %d at least", n.Name, got, tries/3)
 		}
 	}
 	gossipers(t, c, 3)
@@ -247,7 +245,7 @@ func TestStrangers_Gossip(t *testing.T) {
 		"the key and an empty label": {Key: right.Key},
 	} {
 		for _, n := range c.Nodes {
-			dropped := figure(t, n, "agentos_gossip_dropped")
+			dropped := figure(t, n, "agentos_gossip_dropped_total")
 			if got, ok := r.Answers(n.GossipAddr(), n.Name, 250*time.Millisecond); ok {
 				t.Errorf("%s: %s answers a ping with %d bytes", name, n.Name, len(got))
 			}
@@ -257,10 +255,10 @@ func TestStrangers_Gossip(t *testing.T) {
 			if got := stream(t, n, r.Stream(r.PushPull(1, []string{"stk_stranger"}))); strings.Contains(string(got), "stk_n") {
 				t.Errorf("%s: %s tells a stranger of its members: %q", name, n.Name, got)
 			}
-			if !harness.Poll(bound, 20*time.Millisecond, func() bool { return figure(t, n, "agentos_gossip_dropped") > dropped }) {
+			if !harness.Poll(bound, 20*time.Millisecond, func() bool { return figure(t, n, "agentos_gossip_dropped_total") > dropped }) {
 				t.Errorf("%s: %s counts nothing as dropped", name, n.Name)
 			}
-			if got := figure(t, n, "agentos_gossip_members_alive"); got != 3 {
+			if got := figure(t, n, `agentos_gossip_members{state="alive"}`); got != 3 {
 				t.Errorf("%s: gossip at %s holds %d nodes for alive", name, n.Name, got)
 			}
 		}

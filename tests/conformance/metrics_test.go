@@ -1,9 +1,9 @@
 package conformance_test
 
 import (
-	"bytes"
 	"errors"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -17,31 +17,24 @@ var (
 	metricName = regexp.MustCompile("`(agentos_\\w+)`")
 )
 
-// documentedMetrics returns the metrics that docs/metrics.md lists, with their types, and which of them are deprecated.
-func documentedMetrics(t *testing.T) (types map[string]string, deprecated map[string]bool) {
+// documentedMetrics returns the metrics that docs/metrics.md lists, with their types.
+func documentedMetrics(t *testing.T) map[string]string {
 	t.Helper()
 	text, err := mustTree(t).Read("docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	types, deprecated = map[string]string{}, map[string]bool{}
-	heading := ""
+	types := map[string]string{}
 	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "## ") {
-			heading = strings.TrimSpace(line[3:])
-		}
 		cells := strings.Split(line, "|")
 		if len(cells) != 6 { // name, type, labels and meaning, between bars
 			continue
 		}
 		for _, name := range metricName.FindAllStringSubmatch(cells[1], -1) {
 			types[name[1]] = strings.TrimSpace(cells[2])
-			if heading == "Deprecated names" {
-				deprecated[name[1]] = true
-			}
 		}
 	}
-	return types, deprecated
+	return types
 }
 
 // TestMetrics_Documented checks that docs/metrics.md lists exactly the metrics that a node serves, with their types. Operators
@@ -57,7 +50,7 @@ func TestMetrics_Documented(t *testing.T) {
 	w.Root.Want(t, 201, "PUT", "/v1/admin/backup-targets/measured", object{"backup_target": object{"directory": t.TempDir()}})
 	defer func() { w.Root.Want(t, 204, "DELETE", "/v1/admin/backup-targets/measured", nil) }()
 
-	documented, _ := documentedMetrics(t)
+	documented := documentedMetrics(t)
 	served := map[string]string{}
 	admin := harness.NewClient(suite.Shared(t).Node().AdminURL, "")
 	missing := func() (names []string) {
@@ -84,17 +77,18 @@ func TestMetrics_Documented(t *testing.T) {
 	}
 }
 
-// TestMetrics_Names checks the names and units of metrics with Prometheus' own linter, which may complain about deprecated names and those of
+// TestMetrics_Names checks the names and units of metrics with Prometheus' own linter, which may complain about those of
 // libraries only. Functions of Prometheus and other people's dashboards rely on these rules.
 //
 // Requirements: M1.
 func TestMetrics_Names(t *testing.T) {
 	harness.Needs(t, "promtool")
 	newWorld(t) // which has worked
-	documented, deprecated := documentedMetrics(t)
+	documented := documentedMetrics(t)
 	text := harness.NewClient(suite.Shared(t).Node().AdminURL, "").Want(t, 200, "GET", "/metrics", nil).Body
 	cmd := exec.Command("promtool", "check", "metrics")
-	cmd.Stdin = bytes.NewReader(text)
+	const misnamed = "agentos_misnamed" // a counter without _total, which shows that the linter has read the text
+	cmd.Stdin = strings.NewReader(string(text) + "# TYPE " + misnamed + " counter\n" + misnamed + " 1\n")
 	reports, err := cmd.CombinedOutput()
 	if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() != 3) { // 3 is its code for reports
 		t.Fatalf("promtool: %v\n%s", err, reports)
@@ -102,12 +96,38 @@ func TestMetrics_Names(t *testing.T) {
 	seen := false
 	for line := range strings.Lines(string(reports)) {
 		name, _, _ := strings.Cut(line, " ")
-		seen = seen || deprecated[name]
-		if documented[name] != "" && !deprecated[name] || !strings.HasPrefix(name, "agentos_") {
+		seen = seen || name == misnamed
+		if documented[name] != "" || !strings.HasPrefix(name, "agentos_") {
 			t.Error(strings.TrimSpace(line))
 		}
 	}
 	if !seen {
-		t.Errorf("promtool reports none of the deprecated names, so it hasn't read them:\n%s", reports)
+		t.Errorf("promtool doesn't report %s, so it hasn't read the metrics:\n%s", misnamed, reports)
+	}
+}
+
+// The dashboards and the alerts use only metrics that docs/metrics.md lists. A query of a deleted metric
+// returns nothing, so that its alert would never fire.
+//
+// Requirements: M1.
+func TestMetrics_UsedByMonitoring(t *testing.T) {
+	documented := documentedMetrics(t)
+	series := regexp.MustCompile(`[\w:]*agentos_[\w:]+`)
+	histogramPart := regexp.MustCompile(`_(bucket|sum|count)$`)
+
+	files, err := filepath.Glob("../../monitoring/*/*")
+	if err != nil || len(files) < 5 {
+		t.Fatalf("got the files %v (%v), want the dashboards and the rules", files, err)
+	}
+
+	for _, file := range files {
+		text := repositoryFile(t, strings.TrimPrefix(file, "../../"))
+		for _, name := range series.FindAllString(text, -1) {
+			recorded := strings.Contains(name, ":")
+			ofHistogram := documented[histogramPart.ReplaceAllString(name, "")] == "histogram"
+			if documented[name] == "" && !ofHistogram && !recorded {
+				t.Errorf("%s uses %s, which docs/metrics.md doesn't list", file, name)
+			}
+		}
 	}
 }

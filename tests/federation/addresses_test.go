@@ -102,7 +102,7 @@ func TestAddresses_Balancer(t *testing.T) {
 		n.Hosts[3].Block(h)
 	}
 	lb := newBalancer(t, "10.99.0.254", listeners...)
-	if out := cli(t, c.acme, "peering", "addresses", c.peering, lb.addr); out.Code != 0 || !strings.Contains(out.Stdout, lb.addr) {
+	if out := cli(t, c.acme, "peerings", "addresses", c.peering, lb.addr); out.Code != 0 || !strings.Contains(out.Stdout, lb.addr) {
 		t.Fatalf("exit code %d\n%s%s", out.Code, out.Stdout, out.Stderr)
 	}
 	c.here, c.there = harness.NewTenant(t, a, nil), harness.NewTenant(t, g, nil)

@@ -38,7 +38,7 @@ func newBazaar(t *testing.T) *bazaar {
 // offer offers an agent to a buyer.
 func (b *bazaar) offer(t *testing.T, succeeds bool, to customer, agentID string, flags ...string) string {
 	t.Helper()
-	args := []string{"offers", "add", agentID, "--tenant", b.seller.ID, "--to", to.name + "/" + to.ID}
+	args := []string{"offers", "put", agentID, "--tenant", b.seller.ID, "--to", to.name + "/" + to.ID}
 	return commandAs(t, b.globex, b.globex.AdminKey(t), succeeds, slices.Concat(args, flags)...)
 }
 

@@ -208,9 +208,9 @@ func billsNoRevokedRun(t *testing.T, m *market) {
 	awaitListed(t, m.buyer, runID, "answer")
 	working := m.buyer.Ask(t, pricedAgent, "/wait 200s\n/say late", longWait)
 	await(t, m.seller.Client, working, modelAsked)
-	commandAs(t, m.globex, m.globex.AdminKey(t), true, "peering", "revoke", "acme", "--yes-really")
+	commandAs(t, m.globex, m.globex.AdminKey(t), true, "peerings", "delete", "acme", "--yes-really")
 	mentions(t, string(await(t, m.buyer.Client, runID, final).Body), "forbidden")
-	commandAs(t, m.acme, m.acme.AdminKey(t), true, "peering", "revoke", "globex", "--yes-really")
+	commandAs(t, m.acme, m.acme.AdminKey(t), true, "peerings", "delete", "globex", "--yes-really")
 	await(t, m.buyer.Client, working, final)
 	if _, cost := spending(t, m.buyer, "peer/globex"); cost >= quarter {
 		t.Errorf("the buyer's usage has %d", cost)
@@ -228,7 +228,7 @@ func TestBilling_Chain(t *testing.T) {
 	supplier := harness.NewTenant(t, initech.Admin(t, 0), nil)
 	invite(t, m.globex.Admin(t, 0), initech.Admin(t, 0))
 	putAgent(t, supplier, pricedAgent, offeredAgent{ToolIDs: []string{"tool.echo"}})
-	commandAs(t, initech.Cluster, initech.AdminKey(t), true, "offers", "add", pricedAgent, "--tenant", supplier.ID,
+	commandAs(t, initech.Cluster, initech.AdminKey(t), true, "offers", "put", pricedAgent, "--tenant", supplier.ID,
 		"--to", "globex/"+m.seller.ID, "--per-run", "0.02", "--per-million-in", "3", "--cap", "0.05")
 	commandAs(t, m.globex, m.seller.Key, true, "offers", "use", "initech/"+pricedAgent)
 	m.offerPriced(t, "--per-run", "0.25", "--subcontracts")

@@ -37,16 +37,16 @@ func (c *cell) user(t *testing.T, command string) string {
 func (c *cell) pairWith(t *testing.T, other *cell) harness.Outcome {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "invitation")
-	invited := harness.Decode([]byte(other.admin(t, "peering invite --output json --out "+file)))
+	invited := harness.Decode([]byte(other.admin(t, "peerings create --output json --out "+file)))
 	fingerprint, _ := harness.At(invited, "peering.fingerprints.ours").(string)
-	return tryOperate(t, c.Nodes[0], c.AdminKey(t), "peering", "accept", "--token-file", file, "--expect-fingerprint", fingerprint)
+	return tryOperate(t, c.Nodes[0], c.AdminKey(t), "peerings", "accept", "--token-file", file, "--expect-fingerprint", fingerprint)
 }
 
 // buyFrom uses an offer of seller, and runs its agent.
 func (c *cell) buyFrom(t *testing.T, seller *cell) {
 	t.Helper()
 	agentID := "agt_" + seller.name
-	seller.admin(t, "offers add "+agentID+" --per-run 0.01 --tenant "+seller.tenant.ID+" --to "+c.name+"/"+c.tenant.ID)
+	seller.admin(t, "offers put "+agentID+" --per-run 0.01 --tenant "+seller.tenant.ID+" --to "+c.name+"/"+c.tenant.ID)
 	c.user(t, "offers use "+seller.name+"/"+agentID)
 	runID := c.tenant.Ask(t, agentID, "hello")
 	if a := await(t, c.tenant.Client, runID, final); a.Str("run.output.text") != "echo: hello" || a.Str("run.placement.organization") != seller.name {
@@ -89,19 +89,19 @@ func TestCells(t *testing.T) {
 
 func dottedNames(t *testing.T, eu, us, globex *cell) {
 	for command, want := range map[string]string{
-		"peering list":         "acme.ap.1",
-		"peering show acme.us": "acme.us.agentos.internal",
+		"peerings list":        "acme.ap.1",
+		"peerings get acme.us": "acme.us.agentos.internal",
 		"peers check acme.us":  "acme.us",
 		"offers list --own":    "acme.ap.1/",
-		"peering exports acme.us --add --tenant tnt_x=" + eu.tenant.ID + " --agents " + eu.tenant.Agent: "acme.us",
+		"peerings exports acme.us --add --tenant tnt_x=" + eu.tenant.ID + " --agents " + eu.tenant.Agent: "acme.us",
 	} {
 		mentions(t, eu.admin(t, command), want)
 	}
-	eu.admin(t, "peering addresses acme.us "+us.Nodes[0].FederationAddr())
+	eu.admin(t, "peerings addresses acme.us "+us.Nodes[0].FederationAddr())
 	for _, command := range [][2]string{
-		{"peers show acme.us", "stk_acme.us"},
-		{"peers show acme.us/stk_acme.us", "stk_acme.us"},
-		{"offers show acme.us/agt_acme.us", "$0.01 per run"},
+		{"peers get acme.us", "stk_acme.us"},
+		{"peers get acme.us/stk_acme.us", "stk_acme.us"},
+		{"offers get acme.us/agt_acme.us", "$0.01 per run"},
 		{"offers use acme.us/agt_acme.us --as-tool tool.us", "tool.us"},
 		{"routes put rte_acme_us_agt_acme_us --agent agt_acme.us --to acme.us/stk_acme.us=3", "acme.us/stk_acme.us (3)"},
 		{"routes explain --agent agt_acme.us --to-organization acme.us", "target stk_acme.us"},
@@ -110,7 +110,7 @@ func dottedNames(t *testing.T, eu, us, globex *cell) {
 	} {
 		mentions(t, eu.user(t, command[0]), command[1])
 	}
-	globex.admin(t, "peering suspend acme.eu")
+	globex.admin(t, "peerings suspend acme.eu")
 	mentions(t, globex.user(t, "runs create --agent agt_acme.us --text still --watch"), "echo: still")
-	globex.admin(t, "peering resume acme.eu")
+	globex.admin(t, "peerings resume acme.eu")
 }

@@ -180,7 +180,7 @@ func (f seededFault) test(t *testing.T) {
 
 func pathFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 	there, second := globex.Nodes[0], acme.Nodes[1]
-	address := func(wrong string) func(*testing.T) { return acme.runs("peering", "addresses", "globex", wrong) }
+	address := func(wrong string) func(*testing.T) { return acme.runs("peerings", "addresses", "globex", wrong) }
 	correct := acme.applies(acme.AdminKey(t), "ADDRESS", there.FederationAddr())
 	const setAddress = "agentos peerings addresses globex ADDRESS"
 	return []seededFault{
@@ -195,15 +195,15 @@ func pathFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 			func(*testing.T, string) { second.Machine.Unblock(there.Machine); there.Machine.Unblock(second.Machine) },
 		},
 		{
-			"suspended here", acme, "globex", acme.runs("peering", "suspend", "globex"),
+			"suspended here", acme, "globex", acme.runs("peerings", "suspend", "globex"),
 			"peering", "suspended on this cluster", "agentos peerings resume globex", acme.applies(acme.AdminKey(t)),
 		},
 		{
-			"suspended there", acme, "globex", globex.runs("peering", "suspend", "acme"),
+			"suspended there", acme, "globex", globex.runs("peerings", "suspend", "acme"),
 			"mutual_tls", "the peer may have suspended or revoked", "at globex: agentos peerings resume acme", globex.applies(globex.AdminKey(t)),
 		},
 		{
-			"no way back", acme, "globex", globex.runs("peering", "addresses", "acme", second.Host+":9"),
+			"no way back", acme, "globex", globex.runs("peerings", "addresses", "acme", second.Host+":9"),
 			"way_back", "globex/agentos-0: the peer can't reach this cluster at TCP " + second.Host + ":9", "at globex: 'agentos peers check acme'",
 			globex.applies(globex.AdminKey(t), "ADDRESS", second.FederationAddr()),
 		},
@@ -211,7 +211,7 @@ func pathFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 }
 
 func gatewayFaults(t *testing.T, acme, repairer *tenantSite) []seededFault {
-	address := func(wrong string) func(*testing.T) { return repairer.runs("peering", "addresses", "acme", wrong) }
+	address := func(wrong string) func(*testing.T) { return repairer.runs("peerings", "addresses", "acme", wrong) }
 	correct := repairer.applies(repairer.AdminKey(t), "ADDRESS", acme.URL(), "URL", acme.URL())
 	return []seededFault{
 		{"proxy refuses", repairer, "acme", address(acme.URL() + ":8443"), "proxy", "403", "only port 443", correct},
@@ -227,20 +227,20 @@ func gatewayFaults(t *testing.T, acme, repairer *tenantSite) []seededFault {
 func agreementFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 	ours, theirs, agent := acme.tenant.ID, globex.tenant.ID, globex.tenant.Agent
 	offer := func(fee string) func(*testing.T) {
-		return globex.runs("offers", "add", agent, "--tenant", theirs, "--to", "acme/"+ours, "--share-memory", "--per-run", fee)
+		return globex.runs("offers", "put", agent, "--tenant", theirs, "--to", "acme/"+ours, "--share-memory", "--per-run", fee)
 	}
 	return []seededFault{
 		{
 			"grant without tools:invoke", acme, "globex",
-			globex.runs("peering", "exports", "acme", "--tenant", ours+"="+theirs, "--scopes", "runs:create,runs:read", "--max-runs", "7"),
+			globex.runs("peerings", "exports", "acme", "--tenant", ours+"="+theirs, "--scopes", "runs:create,runs:read", "--max-runs", "7"),
 			"grants", "lacks the scope tools:invoke", "at globex: agentos grants put acme/",
 			func(t *testing.T, remedy string) {
 				globex.applies(globex.AdminKey(t))(t, remedy)
-				mentions(t, globex.do(t, globex.AdminKey(t), "peering", "show", "acme"), "runs:create,runs:read,tools:invoke max-runs=7")
+				mentions(t, globex.do(t, globex.AdminKey(t), "peerings", "get", "acme"), "runs:create,runs:read,tools:invoke max-runs=7")
 			},
 		},
 		{
-			"route without a grant", acme, "globex", globex.runs("peering", "exports", "acme", "--none"),
+			"route without a grant", acme, "globex", globex.runs("peerings", "exports", "acme", "--none"),
 			"routes", "the route rte_globex of " + ours + ": globex has no grant", "at globex: agentos offers put " + agent,
 			globex.applies(globex.AdminKey(t), "TENANT", theirs+" --share-memory"),
 		},
@@ -254,8 +254,8 @@ func agreementFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 			func(t *testing.T, remedy string) {
 				acme.applies(acme.tenant.Key)(t, remedy)
 				shown := regexp.MustCompile(agent + `\s+price +\$0.05 per run`)
-				if !harness.Poll(bound, 200*time.Millisecond, func() bool { return shown.MatchString(acme.do(t, acme.tenant.Key, "peers", "show", "globex")) }) {
-					t.Errorf("peers show has no %v", shown)
+				if !harness.Poll(bound, 200*time.Millisecond, func() bool { return shown.MatchString(acme.do(t, acme.tenant.Key, "peers", "get", "globex")) }) {
+					t.Errorf("peers get has no %v", shown)
 				}
 			},
 		},

@@ -35,14 +35,14 @@ func (c *tenantSite) succeeds(t *testing.T, out harness.Outcome, args []string) 
 func (c *tenantSite) invites(t *testing.T, other *tenantSite, args ...string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "invitation")
-	c.asOperator(t, append([]string{"peering", "invite", "--out", file}, args...)...)
-	other.asOperator(t, "peering", "accept", "--token-file", file)
+	c.asOperator(t, append([]string{"peerings", "create", "--out", file}, args...)...)
+	other.asOperator(t, "peerings", "accept", "--token-file", file)
 }
 
 // sells offers an agent to another company's tenant with one command. args are the terms.
 func (c *tenantSite) sells(t *testing.T, agentID string, buyer *tenantSite, args ...string) {
 	t.Helper()
-	offer := []string{"offers", "add", agentID, "--tenant", c.tenant.ID, "--to", buyer.Organization + "/" + buyer.tenant.ID}
+	offer := []string{"offers", "put", agentID, "--tenant", c.tenant.ID, "--to", buyer.Organization + "/" + buyer.tenant.ID}
 	c.asOperator(t, append(offer, args...)...)
 }
 

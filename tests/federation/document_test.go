@@ -46,31 +46,31 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 	const key, sales, partner = "key", "sales.key", "partner.key"
 
 	// Pair the organisations.
-	inv := acme.said("peering", "invite", "--out", "invitation")["peering"].(map[string]any)
+	inv := acme.said("peerings", "create", "--out", "invitation")["peering"].(map[string]any)
 	id, fingerprint := inv["peering_id"].(string), inv["fingerprints"].(map[string]any)["ours"].(string)
 	bring(t, acme, globex, "invitation")
 	globex.prints([]string{"peering " + id + "\n", "state active\n", "organisation acme\n", "trust domain acme.agentos.internal\n", "their fingerprint " + fingerprint, "their access none\n", "our access none\n"},
-		writeKey(globex), "peering", "accept", "--token-file", "invitation", "--expect-fingerprint", fingerprint)
-	acme.agentos(0, "peering", "show", id)
+		writeKey(globex), "peerings", "accept", "--token-file", "invitation", "--expect-fingerprint", fingerprint)
+	acme.agentos(0, "peerings", "get", id)
 
 	// Grant access.
 	acme.agentos(0, "tenants", "create", "tnt_sales", "--name", "Sales", "--plan", "standard")
-	acme.agentos(0, "keys", "issue", "--tenant", "tnt_sales", "--principal", "usr_ann", "--type", "user", "--role", "tenant_admin", "--out", sales)
+	acme.agentos(0, "keys", "create", "--tenant", "tnt_sales", "--principal", "usr_ann", "--type", "user", "--role", "tenant_admin", "--out", sales)
 	globex.agentos(0, "tenants", "create", "tnt_partner", "--name", "Partners", "--plan", "standard")
 	agent := `{"name":"Summarizer","model_ref":"tier:fast","instructions":"Be brief."}`
 	if err := os.WriteFile(filepath.Join(globex.dir, "summarizer.json"), []byte(agent), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	globex.agentos(4, "agents", "put", summarizer, "--tenant", "tnt_partner", "--file", "summarizer.json") // users can act in their own tenant only
-	globex.agentos(0, "keys", "issue", "--tenant", "tnt_partner", "--principal", "usr_bob", "--type", "user", "--role", "tenant_admin", "--out", partner)
+	globex.agentos(0, "keys", "create", "--tenant", "tnt_partner", "--principal", "usr_bob", "--type", "user", "--role", "tenant_admin", "--out", partner)
 	globex.as(partner, 0, "agents", "put", summarizer, "--file", "summarizer.json")
-	acme.agentos(0, "peering", "exports", id, "--tenant", "tnt_demo")
-	globex.agentos(0, "peering", "exports", id, "--tenant", "tnt_sales=tnt_partner", "--agents", summarizer, "--max-runs", "5", "--max-class", "internal")
-	acme.prints([]string{"tnt_partner"}, key, "peering", "show", id)
+	acme.agentos(0, "peerings", "exports", id, "--tenant", "tnt_demo")
+	globex.agentos(0, "peerings", "exports", id, "--tenant", "tnt_sales=tnt_partner", "--agents", summarizer, "--max-runs", "5", "--max-class", "internal")
+	acme.prints([]string{"tnt_partner"}, key, "peerings", "get", id)
 
 	// Look at the peers.
 	acme.prints([]string{"stk_globex globex local peering admitted true yes"}, sales, "peers", "list")
-	acme.prints([]string{"usable yes\n", "agreed protocol contract 1.2, API v1\n", agreedFeatures, "\nagents " + summarizer}, sales, "peers", "show", "stk_globex", "--all")
+	acme.prints([]string{"usable yes\n", "agreed protocol contract 1.2, API v1\n", agreedFeatures, "\nagents " + summarizer}, sales, "peers", "get", "stk_globex", "--all")
 	acme.prints([]string{"differs"}, sales, "peers", "compare", "stk_acme", "stk_globex")
 	acme.prints([]string{"stk_globex of globex responded at TCP " + globex.host.Addr + ":8421"}, key, "peers", "ping", "stk_globex")
 
@@ -91,12 +91,12 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 	suspends(acme, globex, id, sales, partner)
 
 	// Revoke the peering: nothing is forwarded any more, and each side has to revoke it on its own.
-	acme.agentos(0, "peering", "revoke", id, "--yes-really")
+	acme.agentos(0, "peerings", "delete", id, "--yes-really")
 	acme.as(sales, 5, "runs", "create", "--agent", summarizer, "--text", "too late")
 	acme.prints([]string{"target none\n", "no peering "}, sales, "routes", "explain", "--agent", summarizer)
-	globex.prints([]string{"state active\n"}, key, "peering", "show", id)
-	globex.prints([]string{"reachable no: "}, key, "peers", "show", "stk_acme")
-	globex.agentos(0, "peering", "revoke", id, "--yes-really")
+	globex.prints([]string{"state active\n"}, key, "peerings", "get", id)
+	globex.prints([]string{"reachable no: "}, key, "peers", "get", "stk_acme")
+	globex.agentos(0, "peerings", "delete", id, "--yes-really")
 }
 
 // writeKey writes the administrator's key to the file that the operator's commands read, and returns its path.
@@ -113,13 +113,13 @@ func suspends(acme, globex *org, id, sales, partner string) {
 	made := acme.as(sales, 0, "runs", "create", "--agent", summarizer, "--text", "/wait 3s\n/say it went on", "--output", "json")
 	runID := harness.Answer{Body: []byte(made.Stdout)}.Str("run.run_id")
 	acme.prints([]string{"status running\n"}, sales, "runs", "get", runID)
-	acme.agentos(0, "peering", "suspend", id)
-	acme.prints([]string{"reachable no: The peering is suspended."}, sales, "peers", "show", "stk_globex")
+	acme.agentos(0, "peerings", "suspend", id)
+	acme.prints([]string{"reachable no: The peering is suspended."}, sales, "peers", "get", "stk_globex")
 	globex.prints([]string{"status completed\n", "tokens 11, "}, partner, "runs", "get", runID) // acme has not received the end
 	acme.prints([]string{"status running\n"}, sales, "runs", "get", runID)
 	acme.as(sales, 5, "runs", "create", "--agent", summarizer, "--text", "not now")
 	acme.prints([]string{"target none\n", "stk_globex globex no peering The peering with globex is suspended."}, sales, "routes", "explain", "--agent", summarizer)
-	acme.agentos(0, "peering", "resume", id)
+	acme.agentos(0, "peerings", "resume", id)
 	out := acme.as(sales, 0, "runs", "watch", runID)
 	if strings.Count(out.Stdout, "run.completed") != 1 || !strings.HasSuffix(out.Stdout, "\nit went on\n") {
 		t.Errorf("the run under a peering that was suspended and resumed:\n%s", out.Stdout)

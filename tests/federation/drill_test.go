@@ -84,7 +84,7 @@ func marketOn(t *testing.T, n *harness.Network, buyer, seller string, sellers in
 func (m *market) offerOnMachines(t *testing.T) {
 	t.Helper()
 	awaitPeer(t, m.acme, m.globex)
-	operate(t, m.globex.Nodes[0], m.globex.AdminKey(t), 0, "offers", "add", "agt_x", "--tenant", m.seller.ID,
+	operate(t, m.globex.Nodes[0], m.globex.AdminKey(t), 0, "offers", "put", "agt_x", "--tenant", m.seller.ID,
 		"--to", "acme/"+m.buyer.ID, "--per-run", "0.02", "--cap", "0.10", "--budget", "500/month")
 	operate(t, m.acme.Nodes[0], m.buyer.Key, 0, "offers", "use", "globex/agt_x")
 }

@@ -72,11 +72,11 @@ func newProviders(t *testing.T) *providers {
 	return p
 }
 
-// offer runs "offers add" at a seller.
+// offer runs "offers put" at a seller.
 func (p *providers) offer(t *testing.T, seller string, flags ...string) string {
 	t.Helper()
 	platform := &harness.Tenant{Client: p.sellers[seller].Root}
-	return runCLI(t, platform, append([]string{"offers", "add", worker, "--tenant", p.sellers[seller].ID, "--to", "acme/" + p.buyer.ID}, flags...)...)
+	return runCLI(t, platform, append([]string{"offers", "put", worker, "--tenant", p.sellers[seller].ID, "--to", "acme/" + p.buyer.ID}, flags...)...)
 }
 
 // subscribe follows docs/how-to/routes.md, after a first try with an offer that isn't repeatable.

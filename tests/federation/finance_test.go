@@ -54,7 +54,7 @@ func finance(t *testing.T, at *harness.Cluster, args ...string) string {
 	return commandAs(t, at, at.AdminKey(t), true, args...)
 }
 
-// recompute runs the script of docs/how-to/settle.md on the CSV that "peering statement" writes.
+// recompute runs the script of docs/how-to/settle.md on the CSV that "peerings statement" writes.
 func recompute(t *testing.T, at *harness.Cluster, args ...string) string {
 	t.Helper()
 	root, err := harness.Root()
@@ -68,7 +68,7 @@ func recompute(t *testing.T, at *harness.Cluster, args ...string) string {
 	_, script, _ := strings.Cut(string(doc), "```awk\n")
 	script, _, _ = strings.Cut(script, "```")
 	dir := t.TempDir()
-	finance(t, at, append([]string{"peering", "statement", "--csv", filepath.Join(dir, "runs.csv")}, args...)...)
+	finance(t, at, append([]string{"peerings", "statement", "--csv", filepath.Join(dir, "runs.csv")}, args...)...)
 	out := harness.Command(t, bound, dir, nil, "awk", script, "runs.csv")
 	if out.Code != 0 {
 		t.Fatalf("the script: %+v", out)
@@ -137,12 +137,12 @@ func TestFinance(t *testing.T) {
 	expect, runs := m.fingerprints(t), m.buyMixed(t)
 	t.Run("quantity times price is the amount", func(t *testing.T) {
 		if want, _ := owed(t, m.acme, "globex", thisMonth()); recompute(t, m.acme, "globex") != want {
-			t.Errorf("the rows don't give %s%s", want, finance(t, m.acme, "peering", "statement", "globex"))
+			t.Errorf("the rows don't give %s%s", want, finance(t, m.acme, "peerings", "statement", "globex"))
 		}
 	})
 	t.Run("the statement lists its runs", func(t *testing.T) {
-		mentions(t, finance(t, m.acme, "peering", "statement", "--all", "--lines"), append(runs, "no fee was due")...)
-		mentions(t, finance(t, m.globex, "peering", "statement", "acme", "--lines", "--output", "json"), runs...)
+		mentions(t, finance(t, m.acme, "peerings", "statement", "--all", "--lines"), append(runs, "no fee was due")...)
+		mentions(t, finance(t, m.globex, "peerings", "statement", "acme", "--lines", "--output", "json"), runs...)
 	})
 	t.Run("receipts have filters", func(t *testing.T) {
 		list := []string{"receipts", "list", "--tenant", m.buyer.ID}
@@ -156,7 +156,7 @@ func TestFinance(t *testing.T) {
 		m.here.Want(t, 404, "GET", "/v1/federation/receipts?tenant_id="+m.buyer.ID, nil)
 	})
 	t.Run("a revocation closes the month", func(t *testing.T) {
-		mentions(t, finance(t, m.acme, "peering", "revoke", "globex", "--yes-really"), "signed the closing statement")
+		mentions(t, finance(t, m.acme, "peerings", "delete", "globex", "--yes-really"), "signed the closing statement")
 		if !t.Failed() {
 			m.closed(t, expect, thisMonth(), 3)
 		}
@@ -170,7 +170,7 @@ func TestFinance_PartnerGone(t *testing.T) {
 	open := m.begin(t)
 	m.agreed(t, m.buy(t))
 	m.globex.Nodes[0].Kill(t)
-	mentions(t, finance(t, m.acme, "peering", "revoke", "globex", "--yes-really"), "warning", "stays provisional")
+	mentions(t, finance(t, m.acme, "peerings", "delete", "globex", "--yes-really"), "warning", "stays provisional")
 	says(t, m.acme, "receipts list --state unsettled --tenant "+m.buyer.ID, open, "unsettled")
 }
 
@@ -185,10 +185,10 @@ func TestTwoMonths(t *testing.T) {
 	expect, first, disputed := m.fingerprints(t), thisMonth(), m.unknownRun(t)
 	runs := m.buyMixed(t)
 	awaitReceipt(t, m.seller.Client, disputed, "disputed")
-	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peering", "adjust", "globex", runs[0], "--amount", "0"), "do not list run "+runs[0]+" as disputed")
-	finance(t, m.globex, "peering", "adjust", "acme", disputed, "--amount", "0.10")
-	mentions(t, finance(t, m.globex, "peering", "statement", "acme"), disputed+" to $0.10 is pending")
-	finance(t, m.acme, "peering", "adjust", "globex", disputed, "--amount", "0.10")
+	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peerings", "adjust", "globex", runs[0], "--amount", "0"), "do not list run "+runs[0]+" as disputed")
+	finance(t, m.globex, "peerings", "adjust", "acme", disputed, "--amount", "0.10")
+	mentions(t, finance(t, m.globex, "peerings", "statement", "acme"), disputed+" to $0.10 is pending")
+	finance(t, m.acme, "peerings", "adjust", "globex", disputed, "--amount", "0.10")
 	awaitReceipt(t, m.seller.Client, disputed, "agreed")
 	file := filepath.Join(t.TempDir(), "receipt.json")
 	commandAs(t, m.globex, m.seller.Key, true, "receipts", "get", disputed, "--out", file)
@@ -203,7 +203,7 @@ func TestTwoMonths(t *testing.T) {
 	m.closed(t, expect, first, 4)
 
 	m.buyMixed(t)
-	mentions(t, finance(t, m.globex, "peering", "revoke", "acme", "--yes-really"), "signed the closing statement")
+	mentions(t, finance(t, m.globex, "peerings", "delete", "acme", "--yes-really"), "signed the closing statement")
 	m.closed(t, expect, time.Now().Add(ahead).UTC().Format("2006-01"), 3)
 }
 
@@ -219,7 +219,7 @@ func TestRestore_UsageAndBudgets(t *testing.T) {
 		lost := m.buy(t)
 		m.agreed(t, lost)
 		saved.replace(t, c, []*harness.Tenant{tenant})
-		says(t, other, "peering list", "--cluster "+clusterOf(t, c))
+		says(t, other, "peerings list", "--cluster "+clusterOf(t, c))
 		reattach(t, other, c)
 		m.agreed(t, lost)
 		if got, b := m.balanced(t), m.budget(t); got != runs*20_000_000 || nanoDollars(b.Spent) != got {
@@ -243,7 +243,7 @@ func TestRestore_RunWaitsForBudget(t *testing.T) {
 	saved := backUp(t, m.globex)
 	m.agreed(t, m.buy(t), m.buy(t))
 	saved.replace(t, m.globex, []*harness.Tenant{m.seller})
-	says(t, m.acme, "peering list", "--cluster "+clusterOf(t, m.globex))
+	says(t, m.acme, "peerings list", "--cluster "+clusterOf(t, m.globex))
 	reattach(t, m.acme, m.globex)
 	var created harness.Answer
 	harness.Poll(time.Minute, 10*time.Millisecond, func() bool { // until a node of the seller has answered

@@ -21,7 +21,7 @@ func TestForward_OneRoundTrip(t *testing.T) {
 	var metrics string
 	counted := func(route string) bool {
 		for line := range strings.Lines(metrics) {
-			if strings.HasPrefix(line, "agentos_http_request_count{") && strings.Contains(line, route+`"`) {
+			if strings.HasPrefix(line, "agentos_http_requests_total{") && strings.Contains(line, route+`"`) {
 				return true
 			}
 		}

@@ -336,7 +336,7 @@ func consentsByTerms(t *testing.T, c *chain) {
 	c.first.Want(t, 204, "DELETE", "/v1/federation/routes/rte_"+c.middle.Agent, nil)
 	use := func(flag string) {
 		t.Log(runCLI(t, &harness.Tenant{Client: c.middle.Root}, strings.Fields(
-			"offers add "+c.middle.Agent+" --tenant "+c.middle.ID+" --to acme/"+c.first.ID+" --share-memory "+flag)...))
+			"offers put "+c.middle.Agent+" --tenant "+c.middle.ID+" --to acme/"+c.first.ID+" --share-memory "+flag)...))
 		t.Log(runCLI(t, c.first, "offers", "use", "globex/"+c.middle.Agent))
 	}
 	use("")

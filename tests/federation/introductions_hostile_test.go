@@ -176,7 +176,7 @@ func TestDiscovery_HostileIntroducer(t *testing.T) {
 	if a := h.calls(h.initech, "POST", introductionsPath, h.forger.message("request", "x", "prg_x", "", h.initech)); a.Status != 404 {
 		t.Errorf("a request without consent: %d %s", a.Status, a.Body)
 	}
-	h.initech.runs(0, "peering introduce hub --me")
+	h.initech.runs(0, "peerings introduce hub --me")
 	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
 		raw, _ := json.Marshal(h.calls(h.initech, "GET", "/v1/peer/cards", nil).At("cards.card"))
 		return json.Unmarshal(raw, &h.real) == nil && h.real.Payload != nil
@@ -232,11 +232,11 @@ func (h *hostileIntroducer) badCards(t *testing.T) {
 	if got, want := introducedAt(t, h.globex), []string{"Globex", "initech", "initech", "invented"}; !slices.Equal(got, want) {
 		t.Errorf("globex lists the cards %v, want %v", got, want)
 	}
-	out := tryOperate(t, h.globex.Nodes[0], h.globex.admin.Key, "peers", "list").Stdout + h.globex.runs(0, "peers show invented")
+	out := tryOperate(t, h.globex.Nodes[0], h.globex.admin.Key, "peers", "list").Stdout + h.globex.runs(0, "peers get invented")
 	if strings.ContainsAny(out, "\x1b\u202e") || strings.Contains(out, "red\nline") || strings.Count(out, "conflict") != 3 {
 		t.Errorf("want three conflicts, and no control characters: %q", out)
 	}
-	mentions(t, h.globex.runs(5, "peering request initech --via hub"), "Several introduced organisations use the name", "--expect-fingerprint")
+	mentions(t, h.globex.runs(5, "peerings request initech --via hub"), "Several introduced organisations use the name", "--expect-fingerprint")
 
 	// The answer to a request for an invented card can't send globex to a URL.
 	asked := h.globex.admin.Want(t, 201, "POST", "/v1/federation/peering-requests",
@@ -250,7 +250,7 @@ func (h *hostileIntroducer) badCards(t *testing.T) {
 }
 
 func (h *hostileIntroducer) stealsInvitation(t *testing.T) {
-	h.globex.runs(0, "peering request initech --via hub --expect-fingerprint %s", h.initech.fingerprint())
+	h.globex.runs(0, "peerings request initech --via hub --expect-fingerprint %s", h.initech.fingerprint())
 	request := *h.caught.Load()
 	own := func(proof string) *nodeSignature { return new(h.forger.signText("agentos join 1", proof).Signature) }
 	none := func(string) *nodeSignature { return nil }
@@ -282,7 +282,7 @@ func (h *hostileIntroducer) stealsInvitation(t *testing.T) {
 	deliver(400, altered)
 	deliver(400, h.forger.message("request", "globex", "acme", "", h.initech)) // an id that is somebody's name
 	deliver(204, h.forger.message("request", "globex", "prg_false", "", h.initech))
-	accept := "peering accept --request globex --expect-fingerprint " + h.globex.fingerprint()
+	accept := "peerings accept --request globex --expect-fingerprint " + h.globex.fingerprint()
 	mentions(t, h.initech.runs(4, "%s", accept), "is forged or out of date")
 	deliver(204, request)
 	deliver(204, request)
@@ -291,13 +291,13 @@ func (h *hostileIntroducer) stealsInvitation(t *testing.T) {
 	attempts("after initech")
 
 	// One hop: globex passes on neither the hub's cards nor its messages, and no false card of the hub itself.
-	h.globex.runs(0, "peering introduce initech --others")
-	h.globex.runs(0, "peering introduce hub --others")
+	h.globex.runs(0, "peerings introduce initech --others")
+	h.globex.runs(0, "peerings introduce hub --others")
 	if a := h.calls(h.globex, "POST", introductionsPath, h.forger.message("request", "invented", "prg_y", "", h.initech)); a.Status != 403 {
 		t.Errorf("globex relays a stranger's request: %d %s", a.Status, a.Body)
 	}
 	h.initech.reaches("globex")
-	mentions(t, h.initech.runs(3, "peering request invented --via globex"), "globex has not introduced organisation invented")
+	mentions(t, h.initech.runs(3, "peerings request invented --via globex"), "globex has not introduced organisation invented")
 }
 
 func (h *hostileIntroducer) floods(t *testing.T) {
@@ -311,10 +311,10 @@ func (h *hostileIntroducer) floods(t *testing.T) {
 	if open := len(h.initech.requests()); open != 20 || refused != 5 {
 		t.Errorf("of 25 requests, %d are open and %d were refused", open, refused)
 	}
-	h.initech.runs(0, "peering suspend hub")
+	h.initech.runs(0, "peerings suspend hub")
 	hidden := h.initech.requests()
-	h.initech.runs(0, "peering resume hub")
-	h.initech.runs(0, "peering introduce hub --me --withdraw")
+	h.initech.runs(0, "peerings resume hub")
+	h.initech.runs(0, "peerings introduce hub --me --withdraw")
 	if left := h.initech.requests(); len(hidden)+len(left) > 0 {
 		t.Errorf("%d requests are open during a suspension, and %d without consent", len(hidden), len(left))
 	}
@@ -329,7 +329,7 @@ func (h *hostileIntroducer) floods(t *testing.T) {
 		t.Errorf("globex keeps %d of 1,100 cards", got)
 	}
 	mentions(t, h.globex.runs(0, "peers list"), "stk_hub hub", "stk_initech_1 initech")
-	mentions(t, h.initech.runs(3, "peering request false --via globex"), "globex has not introduced organisation false")
-	h.globex.runs(0, "peering revoke hub --yes-really")
+	mentions(t, h.initech.runs(3, "peerings request false --via globex"), "globex has not introduced organisation false")
+	h.globex.runs(0, "peerings delete hub --yes-really")
 	h.globex.sees("many0000", "")
 }

@@ -96,34 +96,34 @@ func TestDiscovery_Failover(t *testing.T) {
 	invite(t, acme.admin, globex.admin)
 	invite(t, acme.admin, initech.admin)
 	buyer, first, second := harness.NewTenant(t, globex.admin, nil), acme.sells(), initech.sells()
-	acme.runs(0, "offers add agt_translator --tenant %s --to globex/%s --per-run 0.02 --repeatable", first.ID, buyer.ID)
-	mentions(t, initech.runs(0, "offers add agt_translator --tenant %s --to acme --listed", second.ID), "listed yes")
-	initech.runs(0, "offers add agt_secret --tenant %s --to acme", second.ID)
+	acme.runs(0, "offers put agt_translator --tenant %s --to globex/%s --per-run 0.02 --repeatable", first.ID, buyer.ID)
+	mentions(t, initech.runs(0, "offers put agt_translator --tenant %s --to acme --listed", second.ID), "listed yes")
+	initech.runs(0, "offers put agt_secret --tenant %s --to acme", second.ID)
 
-	mentions(t, initech.runs(0, "peering introduce acme --me"), "they may introduce us to their peers")
-	acme.runs(0, "peering introduce globex --others")
+	mentions(t, initech.runs(0, "peerings introduce acme --me"), "they may introduce us to their peers")
+	acme.runs(0, "peerings introduce globex --others")
 	globex.sees("initech", initech.fingerprint())
 	listed := globex.runsAs(buyer.Key, 0, "peers", "list")
 	mentions(t, listed, "initech - gossip seen false no", "by acme; offers Translator")
 	if strings.Contains(listed, "Unlisted") {
 		t.Errorf("the card has an offer that isn't listed: %s", listed)
 	}
-	mentions(t, globex.runs(0, "peers show initech"), "introduced by acme", initech.fingerprint()+" (not verified)")
+	mentions(t, globex.runs(0, "peers get initech"), "introduced by acme", initech.fingerprint()+" (not verified)")
 	globex.runs(3, "peers ping initech")
 	globex.runsAs(buyer.Key, 3, "offers", "use", "initech/agt_translator")
-	globex.runsAs(buyer.Key, 4, "peering", "request", "initech", "--via", "acme")
+	globex.runsAs(buyer.Key, 4, "peerings", "request", "initech", "--via", "acme")
 
-	mentions(t, globex.runs(0, "peering request initech --via acme"), "state invited", "not verified yet", globex.fingerprint())
-	mentions(t, initech.runs(0, "peering list"), "globex acme globex.", "--request globex --expect-fingerprint FINGERPRINT")
-	mentions(t, initech.runs(2, "peering accept --request globex"), "requires --expect-fingerprint")
-	mentions(t, initech.runs(4, "peering accept --request globex --expect-fingerprint %s", acme.fingerprint()), "CA fingerprint mismatch")
-	mentions(t, initech.runs(0, "peering accept --request globex --expect-fingerprint %s", globex.fingerprint()), "state active")
-	mentions(t, globex.runs(0, "peering show initech"), "state active", "introduced by acme", "our access none")
+	mentions(t, globex.runs(0, "peerings request initech --via acme"), "state invited", "not verified yet", globex.fingerprint())
+	mentions(t, initech.runs(0, "peerings list"), "globex acme globex.", "--request globex --expect-fingerprint FINGERPRINT")
+	mentions(t, initech.runs(2, "peerings accept --request globex"), "requires --expect-fingerprint")
+	mentions(t, initech.runs(4, "peerings accept --request globex --expect-fingerprint %s", acme.fingerprint()), "CA fingerprint mismatch")
+	mentions(t, initech.runs(0, "peerings accept --request globex --expect-fingerprint %s", globex.fingerprint()), "state active")
+	mentions(t, globex.runs(0, "peerings get initech"), "state active", "introduced by acme", "our access none")
 	if open := initech.requests(); len(open) != 0 {
 		t.Errorf("the request is still open: %v", open)
 	}
 
-	initech.runs(0, "offers add agt_translator --tenant %s --to globex/%s --per-run 0.03 --repeatable", second.ID, buyer.ID)
+	initech.runs(0, "offers put agt_translator --tenant %s --to globex/%s --per-run 0.03 --repeatable", second.ID, buyer.ID)
 	globex.reaches("initech")
 	globex.sees("initech", "")
 	globex.runsAs(buyer.Key, 0, "offers", "use", "acme/agt_translator")
@@ -157,7 +157,7 @@ func TestDiscovery_Consent(t *testing.T) {
 	globex := newFirm(t, "globex", form.Pick(1, 3), "--federation-advertise=none")
 	invite(t, acme.admin, globex.admin)
 	invite(t, acme.admin, initech.admin)
-	const request = "peering request initech --via acme"
+	const request = "peerings request initech --via acme"
 	announced := func(f *firm, name, digest string) {
 		f.awaits("learns of the cards of "+name, "/v1/federation/peers/"+name, func(a harness.Answer) bool {
 			return a.At("peer.reachable") == true && a.Str("peer.capabilities.cards."+digest) != ""
@@ -165,32 +165,32 @@ func TestDiscovery_Consent(t *testing.T) {
 	}
 
 	// One consent is not enough.
-	initech.runs(0, "peering introduce acme --me")
+	initech.runs(0, "peerings introduce acme --me")
 	announced(acme, "initech", "own")
 	mentions(t, globex.runs(3, request), "acme has not introduced organisation initech")
-	acme.runs(0, "peering introduce globex --others")
-	acme.runs(0, "peering introduce initech --others")
+	acme.runs(0, "peerings introduce globex --others")
+	acme.runs(0, "peerings introduce initech --others")
 	globex.sees("initech", initech.fingerprint())
-	mentions(t, initech.runs(3, "peering request globex --via acme"), "acme has not introduced organisation globex")
+	mentions(t, initech.runs(3, "peerings request globex --via acme"), "acme has not introduced organisation globex")
 
 	globex.runs(0, request)
-	initech.runs(0, "peering decline globex")
+	initech.runs(0, "peerings decline globex")
 	mentions(t, globex.runs(5, request), "was declined")
-	initech.runs(3, "peering accept --request globex --expect-fingerprint %s", globex.fingerprint())
+	initech.runs(3, "peerings accept --request globex --expect-fingerprint %s", globex.fingerprint())
 
 	// Withdrawing consent refuses requests at once, and removes the card.
-	initech.runs(0, "peering introduce acme --me --withdraw")
+	initech.runs(0, "peerings introduce acme --me --withdraw")
 	if out := tryOperate(t, globex.Nodes[0], globex.admin.Key, strings.Fields(request)...); out.Code == 0 {
 		t.Errorf("a request without consent is taken: %s", out.Stdout)
 	}
 	globex.sees("initech", "")
 
 	// After a suspension the card is back, under the new CA.
-	acme.runs(0, "peering suspend initech")
-	initech.runs(0, "peering introduce acme --me")
+	acme.runs(0, "peerings suspend initech")
+	initech.runs(0, "peerings introduce acme --me")
 	former := initech.fingerprint()
 	renewed := initech.admin.Want(t, 200, "POST", "/v1/admin/cluster:rotate-ca", nil).Str("cluster.ca.fingerprint")
-	acme.runs(0, "peering resume initech")
+	acme.runs(0, "peerings resume initech")
 	globex.sees("initech", renewed)
 	announced(acme, "initech", "own")
 	mentions(t, globex.runs(4, request+" --expect-fingerprint %s", former), "CA fingerprint mismatch")
@@ -199,23 +199,23 @@ func TestDiscovery_Consent(t *testing.T) {
 	}) {
 		globex.runs(0, request)
 	}
-	globex.runs(0, "peering suspend acme")
+	globex.runs(0, "peerings suspend acme")
 	globex.sees("initech", "")
-	globex.runs(0, "peering resume acme")
+	globex.runs(0, "peerings resume acme")
 	acme.reaches("globex")
 	initech.reaches("acme")
 
 	if !harness.Poll(bound, time.Second, func() bool { // until the tunnel is back
 		return tryOperate(t, initech.Nodes[0], initech.admin.Key,
-			"peering", "accept", "--request", "globex", "--expect-fingerprint", globex.fingerprint()).Code == 0
+			"peerings", "accept", "--request", "globex", "--expect-fingerprint", globex.fingerprint()).Code == 0
 	}) {
-		initech.runs(0, "peering accept --request globex --expect-fingerprint %s", globex.fingerprint())
+		initech.runs(0, "peerings accept --request globex --expect-fingerprint %s", globex.fingerprint())
 	}
-	mentions(t, globex.runs(0, "peering show initech"), "state active", "their fingerprint "+renewed)
+	mentions(t, globex.runs(0, "peerings get initech"), "state active", "their fingerprint "+renewed)
 	if all, _ := globex.admin.Want(t, 200, "GET", "/v1/federation/peerings", nil).At("peerings").([]any); len(all) != 3 {
 		t.Errorf("want the peerings with acme and initech, and the invitation for the former CA: %v", all)
 	}
-	acme.runs(0, "peering revoke initech --yes-really")
+	acme.runs(0, "peerings delete initech --yes-really")
 	initech.reaches("globex")
 	globex.reaches("initech")
 }
@@ -233,12 +233,12 @@ func TestDiscovery_Ingress(t *testing.T) {
 	initech := newFirm(t, "initech", 1, "--federation-web-listen="+web)
 	invite(t, acme.admin, globex.admin)
 	invite(t, acme.admin, initech.admin)
-	initech.runs(0, "peering introduce acme --me")
-	acme.runs(0, "peering introduce globex --others")
+	initech.runs(0, "peerings introduce acme --me")
+	acme.runs(0, "peerings introduce globex --others")
 	globex.sees("initech", initech.fingerprint())
 	initech.reaches("acme")
-	request := "peering request initech --via acme --url http://" + closed
-	accept := fmt.Sprintf("peering accept --request globex --expect-fingerprint %s --own-url http://%s", globex.fingerprint(), web)
+	request := "peerings request initech --via acme --url http://" + closed
+	accept := fmt.Sprintf("peerings accept --request globex --expect-fingerprint %s --own-url http://%s", globex.fingerprint(), web)
 
 	globex.runs(0, "%s", request)
 	mentions(t, initech.runs(5, "%s", accept), closed, "can't be reached", "resend the peering request with --expect-fingerprint")
@@ -248,15 +248,15 @@ func TestDiscovery_Ingress(t *testing.T) {
 	}
 	globex.runs(0, "%s --expect-fingerprint %s", request, initech.fingerprint())
 	mentions(t, initech.runs(0, "%s", accept), "state active")
-	mentions(t, globex.runs(0, "peering show initech"), "their addresses http://"+web)
+	mentions(t, globex.runs(0, "peerings get initech"), "their addresses http://"+web)
 	globex.reaches("initech")
 }
 
 // introducesToReleased checks that consent changes nothing for a peer without introductions.
 func introducesToReleased(t *testing.T, c *couple) {
 	n, key := c.acme.Nodes[0], c.acme.Admin(t, 0).Key
-	mentions(t, operate(t, n, key, 0, "peering", "introduce", "globex", "--me", "--others"), "a version that does not support introductions")
-	out := tryOperate(t, n, key, "peering", "request", "initech", "--via", "globex")
+	mentions(t, operate(t, n, key, 0, "peerings", "introduce", "globex", "--me", "--others"), "a version that does not support introductions")
+	out := tryOperate(t, n, key, "peerings", "request", "initech", "--via", "globex")
 	mentions(t, out.Stderr, "globex runs a release that does not support introductions")
-	operate(t, c.globex.Nodes[0], c.globex.Admin(t, 0).Key, 0, "peering", "list")
+	operate(t, c.globex.Nodes[0], c.globex.Admin(t, 0).Key, 0, "peerings", "list")
 }

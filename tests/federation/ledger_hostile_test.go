@@ -59,7 +59,7 @@ func newBookkeeper(t *testing.T, name string, c *couple) *bookkeeper {
 	b.accept(c.here.Root.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{}`)).Str("token"))
 	c.here.Want(t, 201, "PUT", "/v1/federation/routes/rte_"+name, harness.JSON(
 		`{"route":{"match":{"agent_id":%q},"targets":[{"organization":%q}]}}`, agentOf(b.stub), name))
-	says(t, c.acme, "peers show "+name, "usable yes")
+	says(t, c.acme, "peers get "+name, "usable yes")
 	return b
 }
 
@@ -214,7 +214,7 @@ func hostileExecutors(t *testing.T, m *market) {
 	awaitProblems(t, acme, "disputed 2", "stopped 2")
 	bought = append(bought, m.buy(t))
 
-	says(t, m.acme, "peering reattach forks --cluster "+forks.cluster, "state active")
+	says(t, m.acme, "peerings reattach forks --cluster "+forks.cluster, "state active")
 	forks.set(func() { forks.parties = ledgerParties{} })
 	if got := forks.bill(t, forks.sell(t)); len(got) > 0 {
 		t.Errorf("the new ledger has the disputes %q", got)

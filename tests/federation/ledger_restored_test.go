@@ -81,7 +81,7 @@ func (m *market) billedOnce(t *testing.T, expect []string, runIDs ...string) {
 	}
 	for at, partner := range map[*harness.Cluster]string{m.acme: "globex", m.globex: "acme"} {
 		dir := filepath.Join(t.TempDir(), "export")
-		operate(t, at.Nodes[0], at.AdminKey(t), 0, "peering", "statement", partner, "--month", month, "--export", dir)
+		operate(t, at.Nodes[0], at.AdminKey(t), 0, "peerings", "statement", partner, "--month", month, "--export", dir)
 		operate(t, at.Nodes[0], at.AdminKey(t), 0, append([]string{"receipts", "verify", dir}, expect...)...)
 		awaitProblems(t, at.Nodes[0])
 	}

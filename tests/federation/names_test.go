@@ -59,7 +59,7 @@ func TestNamesakes(t *testing.T) {
 		invite(t, admin, host)
 		there := harness.NewTenant(t, host, nil)
 		there.Want(t, 201, "PUT", "/v1/agents/agt_shared", harness.JSON(`{"agent":{"name":"s","version":%q,"model_ref":"tier:fast"}}`, name))
-		operate(t, orgs[name].Nodes[0], host.Key, 0, "peering", "exports", "acme", "--tenant", here.ID+"="+there.ID)
+		operate(t, orgs[name].Nodes[0], host.Key, 0, "peerings", "exports", "acme", "--tenant", here.ID+"="+there.ID)
 	}
 
 	operate(t, node, here.Key, 0, "routes", "put", "rte_a", "--agent", "agt_shared", "--to", "initech/agentos-0")
@@ -74,7 +74,7 @@ func TestNamesakes(t *testing.T) {
 		return text
 	}
 	mentions(t, explains("The peer initech is unreachable at"), "initech no live The peer is unreachable at "+gate.Addr())
-	mentions(t, operate(t, node, here.Key, 3, "peers", "show", "initech"), "Peer initech has not responded yet", gate.Addr())
+	mentions(t, operate(t, node, here.Key, 3, "peers", "get", "initech"), "Peer initech has not responded yet", gate.Addr())
 	gate.To(orgs["initech"].Nodes[0].FederationAddr())
 	explains("target initech/agentos-0")
 	ran := await(t, here.Client, here.Ask(t, "agt_shared", "hello"), status("completed"))
@@ -92,7 +92,7 @@ func TestNamesakes(t *testing.T) {
 	}
 	here.Want(t, 404, "GET", "/v1/federation/peers/globex/agentos-1", nil)
 	forms := "globex/agentos-0, initech/agentos-0"
-	mentions(t, operate(t, node, here.Key, 0, "peers", "show", "agentos-0"), "organisation acme", "ambiguous", forms)
+	mentions(t, operate(t, node, here.Key, 0, "peers", "get", "agentos-0"), "organisation acme", "ambiguous", forms)
 	mentions(t, operate(t, node, here.Key, 2, "peers", "ping", "agentos-0"), forms)
 	mentions(t, operate(t, node, here.Key, 0, "peers", "ping", "globex/agentos-0"), "agentos-0 of globex responded")
 	mentions(t, operate(t, node, here.Key, 0, "peers", "compare", "globex", "initech/agentos-0"), "organisation differs globex initech")
@@ -100,15 +100,15 @@ func TestNamesakes(t *testing.T) {
 	operate(t, node, here.Key, 0, "routes", "delete", "rte_a")
 	mentions(t, operate(t, node, here.Key, 0, "routes", "explain", "--agent", "agt_shared", "--to-stack", "initech/agentos-0"), "target initech/agentos-0")
 
-	mentions(t, operate(t, node, admin.Key, 0, "peering", "suspend", "globex"), "state suspended organisation globex")
-	operate(t, node, admin.Key, 0, "peering", "revoke", "globex", "--yes-really")
-	mentions(t, operate(t, node, admin.Key, 0, "peering", "show", "globex"), "state revoked")
+	mentions(t, operate(t, node, admin.Key, 0, "peerings", "suspend", "globex"), "state suspended organisation globex")
+	operate(t, node, admin.Key, 0, "peerings", "delete", "globex", "--yes-really")
+	mentions(t, operate(t, node, admin.Key, 0, "peerings", "get", "globex"), "state revoked")
 
 	// globex pairs again, and chooses the name of a third organisation as the peering's id.
 	globex := orgs["globex"].Admin(t, 0)
 	globex.Want(t, 204, "DELETE", "/v1/federation/peerings/acme", nil)
 	token := globex.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{"peering_id":"initech"}`)).Str("token")
 	admin.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{"token":%q}`, token))
-	mentions(t, operate(t, node, admin.Key, 5, "peering", "exports", "initech", "--tenant", here.ID), "ambiguous", "prg_", "globex")
-	mentions(t, operate(t, node, admin.Key, 0, "peering", "show", "globex"), "peering initech state active")
+	mentions(t, operate(t, node, admin.Key, 5, "peerings", "exports", "initech", "--tenant", here.ID), "ambiguous", "prg_", "globex")
+	mentions(t, operate(t, node, admin.Key, 0, "peerings", "get", "globex"), "peering initech state active")
 }

@@ -32,9 +32,9 @@ func offerGrantChanges(t *testing.T, m *market) {
 		putAgent(t, m.seller, agentID, offeredAgent{Instructions: "Answer."})
 		m.add(t, true, agentID, "--per-run", "0.02", "--journal", journal)
 	}
-	mentions(t, m.sell(t, true, "peering", "show", "acme"), "of agt_x: only results", "for other agents: tool calls and results")
+	mentions(t, m.sell(t, true, "peerings", "get", "acme"), "of agt_x: only results", "for other agents: tool calls and results")
 	_, narrow := m.grants(t)
-	exports := []string{"peering", "exports", "acme", "--tenant", m.buyer.ID + "=" + m.seller.ID}
+	exports := []string{"peerings", "exports", "acme", "--tenant", m.buyer.ID + "=" + m.seller.ID}
 	mentions(t, m.sell(t, false, append(exports, "--agents", "agt_x,agt_y")...), "a grant used by an offer", "memory:write")
 	for _, setting := range [][]string{{"--budget", "500/month"}, {"--max-run-cost", "2"}, {"--journal", "withheld"}} {
 		refusal := m.sell(t, false, append(exports, setting...)...)
@@ -47,11 +47,11 @@ func offerGrantChanges(t *testing.T, m *market) {
 	}
 
 	mentions(t, m.add(t, true, "agt_x", "--journal", "full"), "agt_y stays withheld")
-	mentions(t, m.sell(t, true, "peering", "show", "acme"), "of agt_y: only results", "for other agents: tool calls and results")
+	mentions(t, m.sell(t, true, "peerings", "get", "acme"), "of agt_y: only results", "for other agents: tool calls and results")
 
 	own.Agents = nil
 	m.export(t, 200, all)
-	remove := []string{"offers", "remove", "agt_x", "--tenant", m.seller.ID}
+	remove := []string{"offers", "delete", "agt_x", "--tenant", m.seller.ID}
 	m.followAdvice(t, m.sell(t, false, remove...))
 	m.sell(t, true, remove...)
 	after, own := m.grants(t)
@@ -87,13 +87,13 @@ func offerAdvice(t *testing.T, m *market) {
 	mentions(t, echo(true, "--per-run", "0.01"), "replaces the announced price of $0.10")
 
 	m.offers(t, true, "use", "globex/agt_tool_echo")
-	m.sell(t, true, "offers", "remove", "--tool", "tool.echo", "--tenant", m.seller.ID)
+	m.sell(t, true, "offers", "delete", "--tool", "tool.echo", "--tenant", m.seller.ID)
 	mentions(t, m.offers(t, true, "list"), "only offers from active peerings")
 	echo(true, "--to", "acme/tnt_typo")
 	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peers", "check", "globex"),
 		"agt_tool_echo was withdrawn", "agentos routes delete rte_globex_agt_tool_echo", "--per-run 0.01", "offered to tenant tnt_typo")
-	m.sell(t, true, "offers", "remove", "agt_tool_echo", "--to", "acme/tnt_typo")
-	m.sell(t, true, "peering", "exports", "acme", "--remove", "tnt_typo")
+	m.sell(t, true, "offers", "delete", "agt_tool_echo", "--to", "acme/tnt_typo")
+	m.sell(t, true, "peerings", "exports", "acme", "--remove", "tnt_typo")
 	if !harness.Poll(bound, 200*time.Millisecond, func() bool { return strings.Contains(run("agt_tool_echo"), "was withdrawn") }) {
 		t.Error("runs don't say that the offer was withdrawn")
 	}

@@ -73,7 +73,7 @@ func TestOffers_FiveCommands(t *testing.T) {
 	acme.run(t, "tenants", "create", "tnt_sales", "--name", "Sales", "--plan", "standard")
 	globex.run(t, "tenants", "create", "tnt_partner", "--name", "Partners", "--plan", "standard")
 	for c, tenantID := range map[*prodCluster]string{acme: "tnt_sales", globex: "tnt_partner"} {
-		c.run(t, "keys", "issue", "--tenant", tenantID, "--principal", "usr_a", "--type", "user", "--role", "tenant_admin", "--out", "tenant.key")
+		c.run(t, "keys", "create", "--tenant", tenantID, "--principal", "usr_a", "--type", "user", "--role", "tenant_admin", "--out", "tenant.key")
 	}
 	if err := os.WriteFile(globex.dir+"/agent.json", []byte(`{"instructions":"Summarise."}`), 0o600); err != nil {
 		t.Fatal(err)
@@ -81,9 +81,9 @@ func TestOffers_FiveCommands(t *testing.T) {
 	globex.run(t, "agents", "put", "agt_summarizer", "--key-file", "tenant.key", "--file", "agent.json")
 
 	invitation := filepath.Join(t.TempDir(), "invitation")
-	invited := harness.Answer{Body: []byte(acme.run(t, "peering", "invite", "--out", invitation, "--output", "json"))}
-	globex.run(t, "peering", "accept", "--token-file", invitation, "--expect-fingerprint", invited.Str("peering.fingerprints.ours"))
-	globex.run(t, "offers", "add", "agt_summarizer", "--tenant", "tnt_partner", "--to", "acme/tnt_sales", "--per-run", "0.02")
+	invited := harness.Answer{Body: []byte(acme.run(t, "peerings", "create", "--out", invitation, "--output", "json"))}
+	globex.run(t, "peerings", "accept", "--token-file", invitation, "--expect-fingerprint", invited.Str("peering.fingerprints.ours"))
+	globex.run(t, "offers", "put", "agt_summarizer", "--tenant", "tnt_partner", "--to", "acme/tnt_sales", "--per-run", "0.02")
 	acme.run(t, "offers", "use", "globex/agt_summarizer", "--key-file", "tenant.key")
 	out := acme.run(t, "runs", "create", "--agent", "agt_summarizer", "--key-file", "tenant.key", "--text", "hello", "--watch", "--output", "json")
 

@@ -66,7 +66,7 @@ func commandOf(t *testing.T, binary string, at *harness.Cluster, key string, suc
 
 func (m *market) add(t *testing.T, succeeds bool, args ...string) string {
 	t.Helper()
-	args = append([]string{"offers", "add", "--tenant", m.seller.ID, "--to", "acme/" + m.buyer.ID}, args...)
+	args = append([]string{"offers", "put", "--tenant", m.seller.ID, "--to", "acme/" + m.buyer.ID}, args...)
 	return commandAs(t, m.globex, m.globex.AdminKey(t), succeeds, args...)
 }
 
@@ -183,7 +183,7 @@ func offerPrices(t *testing.T, m *market) {
 	completes("0.01")
 	m.add(t, true, "agt_x", "--per-run", "0.03")
 	refused("price_changed", "$0.03", "$0.02")
-	mentions(t, m.offers(t, true, "show", "globex/agt_x"), "price_changed")
+	mentions(t, m.offers(t, true, "get", "globex/agt_x"), "price_changed")
 	m.buyer.Want(t, 409, "POST", "/v1/federation/catalog/globex/agt_x:use", harness.JSON(`{"use":{"expect_terms":{"per_run_usd":0.02}}}`))
 
 	m.add(t, true, "agt_x", "--per-run", "0.05", "--from", time.Now().Add(time.Hour).Format(time.RFC3339))
@@ -232,7 +232,7 @@ func offerGrants(t *testing.T, m *market) {
 			t.Errorf("%s shows the seller's tool: %s", e.Type, raw)
 		}
 	}
-	remove := []string{"offers", "remove", "agt_x", "--tenant", m.seller.ID}
+	remove := []string{"offers", "delete", "agt_x", "--tenant", m.seller.ID}
 	mentions(t, commandAs(t, m.globex, m.globex.AdminKey(t), false, remove...), "Restrict the grant")
 	mentions(t, m.add(t, false, "--model", "tier:fast"), "--keep-grant")
 	m.seller.Want(t, 404, "GET", "/v1/agents/agt_tier_fast", nil)
@@ -300,7 +300,7 @@ func offerText(t *testing.T, m *market) {
 	putAgent(t, m.buyer, "agt_x", offeredAgent{})
 	mentions(t, m.offers(t, false, "use", "globex/agt_x"), "--also")
 	m.buyer.Want(t, 204, "DELETE", "/v1/agents/agt_x", nil)
-	for _, args := range [][]string{{"list"}, {"show", "globex/agt_x"}, {"use", "globex/agt_x", "--as-tool", "tool.x"}} {
+	for _, args := range [][]string{{"list"}, {"get", "globex/agt_x"}, {"use", "globex/agt_x", "--as-tool", "tool.x"}} {
 		for _, format := range []string{"table", "json"} {
 			out := m.offers(t, true, append(args, "--output", format)...)
 			if strings.ContainsAny(out, "\x1b\u009b\u202e") || strings.Contains(out, "\nprice  free") || !strings.Contains(out, "Fine.") {
@@ -335,7 +335,7 @@ func offerResale(t *testing.T, m *market) {
 	invite(t, m.globex.Admin(t, 0), initech.Admin(t, 0))
 	putAgent(t, supplier, "agt_x", offeredAgent{Instructions: "Answer."})
 	commandAs(t, initech, initech.AdminKey(t), true,
-		"offers", "add", "agt_x", "--tenant", supplier.ID, "--to", "globex/"+m.seller.ID, "--per-run", "0.01")
+		"offers", "put", "agt_x", "--tenant", supplier.ID, "--to", "globex/"+m.seller.ID, "--per-run", "0.01")
 	commandAs(t, m.globex, m.seller.Key, true, "offers", "use", "initech/agt_x")
 
 	before, _ := m.grants(t)

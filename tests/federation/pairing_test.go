@@ -102,7 +102,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 
 	invite := func(name string, more ...string) (peeringID, fingerprint string, expires time.Time) {
 		t.Helper()
-		inv := acme.said(append([]string{"peering", "invite", "--out", name}, more...)...)
+		inv := acme.said(append([]string{"peerings", "create", "--out", name}, more...)...)
 		p := inv["peering"].(map[string]any)
 		bring(t, acme, globex, name)
 		bring(t, acme, initech, name)
@@ -120,7 +120,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 	// Invitations that are invalid or no longer valid.
 	_, _, expires := invite("short", "--ttl", "1s")
 	withdrawn, _, _ := invite("withdrawn")
-	acme.agentos(0, "peering", "revoke", withdrawn, "--yes-really")
+	acme.agentos(0, "peerings", "delete", withdrawn, "--yes-really")
 	raw, err := os.ReadFile(filepath.Join(globex.dir, "invitation"))
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 		if says == refusal {
 			refusedThere++
 		}
-		out := o.agentos(code, append([]string{"peering", "accept", "--token-file"}, args...)...)
+		out := o.agentos(code, append([]string{"peerings", "accept", "--token-file"}, args...)...)
 		if !strings.Contains(out.Stderr, says) {
 			t.Errorf("accept %v: %q, want %q", args, out.Stderr, says)
 		}
@@ -150,14 +150,14 @@ func TestPairing_ByCommandLine(t *testing.T) {
 	refused(globex, 2, "The invitation is invalid", "cut")
 
 	// The valid invitation works once.
-	p := globex.said("peering", "accept", "--token-file", "invitation", "--expect-fingerprint", strings.ToUpper(fingerprint))["peering"].(map[string]any)
+	p := globex.said("peerings", "accept", "--token-file", "invitation", "--expect-fingerprint", strings.ToUpper(fingerprint))["peering"].(map[string]any)
 	theirs := p["fingerprints"].(map[string]any)
 	if p["peering_id"] != peeringID || p["state"] != "active" || p["organization"] != "acme" || theirs["theirs"] != fingerprint {
 		t.Fatalf("accepted: %v", p)
 	}
 	refused(globex, 5, "was already used", "invitation")
 	refused(initech, 4, refusal, "invitation")
-	shown := acme.said("peering", "show", peeringID)["peering"].(map[string]any)
+	shown := acme.said("peerings", "get", peeringID)["peering"].(map[string]any)
 	if prints := shown["fingerprints"].(map[string]any); prints["theirs"] != theirs["ours"] || prints["ours"] != fingerprint || shown["organization"] != "globex" {
 		t.Errorf("the two sides do not see the same: %v and %v", shown, p)
 	}
@@ -165,13 +165,13 @@ func TestPairing_ByCommandLine(t *testing.T) {
 		t.Errorf("something is granted that nobody gave: %v", grants)
 	}
 
-	acme.agentos(0, "peering", "exports", peeringID, "--tenant", "tnt_demo")
-	globex.agentos(0, "peering", "exports", peeringID, "--tenant", "tnt_sales=tnt_demo", "--agents", "agt_sample_echo_v1", "--max-runs", "5", "--max-class", "internal")
-	acme.agentos(2, "peering", "exports", peeringID, "--tenant", "tnt_demo", "--scopes", "tenants:admin")
-	acme.agentos(0, "peering", "suspend", peeringID)
-	acme.agentos(0, "peering", "resume", peeringID)
-	acme.agentos(0, "peering", "revoke", peeringID, "--yes-really")
-	acme.agentos(5, "peering", "resume", peeringID)
+	acme.agentos(0, "peerings", "exports", peeringID, "--tenant", "tnt_demo")
+	globex.agentos(0, "peerings", "exports", peeringID, "--tenant", "tnt_sales=tnt_demo", "--agents", "agt_sample_echo_v1", "--max-runs", "5", "--max-class", "internal")
+	acme.agentos(2, "peerings", "exports", peeringID, "--tenant", "tnt_demo", "--scopes", "tenants:admin")
+	acme.agentos(0, "peerings", "suspend", peeringID)
+	acme.agentos(0, "peerings", "resume", peeringID)
+	acme.agentos(0, "peerings", "delete", peeringID, "--yes-really")
+	acme.agentos(5, "peerings", "resume", peeringID)
 
 	// Every action is audited once.
 	for action, want := range map[string]int{"peering.exports": 1, "peering.suspend": 1, "peering.resume": 1, "peering.revoke": 2, "peering.join": 1, "peering.invite": 3} {

@@ -152,7 +152,7 @@ func wantAll(t *testing.T, text string, want ...string) {
 func partnerMemory(t *testing.T, c *couple) {
 	second := *c
 	second.here = harness.NewTenant(t, c.here.Root, nil)
-	out := command(t, c.globex.Nodes[0], c.globex.AdminKey(t), "peering", "exports", c.peering,
+	out := command(t, c.globex.Nodes[0], c.globex.AdminKey(t), "peerings", "exports", c.peering,
 		"--tenant", c.here.ID+"="+c.there.ID, "--tenant", second.here.ID+"="+c.there.ID)
 	wantAll(t, out, "their visibility tool calls and results, intermediate answers, models and costs", "memory_owner: partner",
 		fmt.Sprintf("warning: acme/%s, acme/%s share the memory of %s", c.here.ID, second.here.ID, c.there.ID))

@@ -53,12 +53,12 @@ func (c *tenantSite) invitation(t *testing.T, url string) string {
 	return c.Admin(t, 0).Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{"url":%q}`, url)).Str("token")
 }
 
-// accept runs "peering accept", and lets both tenants run each other's agent.
+// accept runs "peerings accept", and lets both tenants run each other's agent.
 func (c *tenantSite) accept(t *testing.T, inviter *tenantSite, args ...string) (peeringID string) {
 	t.Helper()
-	out := c.CLI(t, c.AdminKey(t), false, append([]string{"peering", "accept", "--output", "json"}, args...)...)
+	out := c.CLI(t, c.AdminKey(t), false, append([]string{"peerings", "accept", "--output", "json"}, args...)...)
 	if out.Code != 0 {
-		t.Fatalf("peering accept: exit code %d\n%s", out.Code, out.Stderr)
+		t.Fatalf("peerings accept: exit code %d\n%s", out.Code, out.Stderr)
 	}
 	peeringID = harness.Answer{Body: []byte(out.Stdout)}.Str("peering.peering_id")
 	for _, pair := range [][2]*tenantSite{{c, inviter}, {inviter, c}} {
@@ -126,16 +126,16 @@ func TestReach(t *testing.T) {
 	garage.Proxy(t)
 
 	t.Run("a failed accept prints the path", func(t *testing.T) {
-		accept := []string{"peering", "accept", insurer.invitation(t, "")}
+		accept := []string{"peerings", "accept", insurer.invitation(t, "")}
 		repairer.fails(t, accept, "tcp ok 10.0.0.1:3128", "proxy failed", "403 Forbidden", "only port 443")
 		repairer.fails(t, append(accept, "--url", insurer.URL()+"/other"), "proxy ok", "outer_tls ok", "websocket failed", "404")
 		supplier.fails(t, append(accept, "--url", insurer.URL()), "tcp failed", "--federation-proxy")
-		repairer.fails(t, []string{"peering", "invite"}, "accepts no inbound connections", "--url")
+		repairer.fails(t, []string{"peerings", "create"}, "accepts no inbound connections", "--url")
 	})
 
 	// The supplier first terminates TLS by mistake, then corrects that. The invitation stays valid.
 	ingress, token := supplier.HAProxy(t), supplier.invitation(t, "")
-	printed := garage.fails(t, []string{"peering", "accept", token}, "mutual_tls failed", "terminates TLS", "--federation-web-listen")
+	printed := garage.fails(t, []string{"peerings", "accept", token}, "mutual_tls failed", "terminates TLS", "--federation-web-listen")
 	if strings.Contains(printed, "new invitation") || strings.Contains(printed, "new token") {
 		t.Errorf("an ingress that terminates TLS is blamed on the invitation: %s", printed)
 	}

@@ -79,7 +79,7 @@ func refusesCluster(t *testing.T, c *harness.Cluster, clusterID string, parts ..
 // reattach lets c confirm the present cluster of other, which it must have seen.
 func reattach(t *testing.T, c, other *harness.Cluster) {
 	t.Helper()
-	operate(t, c.Nodes[0], c.AdminKey(t), 0, "peering", "reattach", other.Organization, "--cluster", clusterOf(t, other))
+	operate(t, c.Nodes[0], c.AdminKey(t), 0, "peerings", "reattach", other.Organization, "--cluster", clusterOf(t, other))
 }
 
 // awaitPeer waits until c's first node reaches a node of the other organisation's present cluster.
@@ -185,10 +185,10 @@ func restoredSeller(t *testing.T, m *market) {
 	mentions(t, printed, "peers acme", "peers must run agentos "+command)
 	failsRestored(t, m.seller.Client, open)
 	m.nothingReserved(t)
-	for _, asked := range []string{"peers list", "peering list", "peers check acme"} {
+	for _, asked := range []string{"peers list", "peerings list", "peers check acme"} {
 		says(t, m.globex, asked, "still paired with the cluster "+former, "at acme: agentos "+command)
 	}
-	for _, asked := range []string{"peers list", "peering list", "peers check globex"} {
+	for _, asked := range []string{"peers list", "peerings list", "peers check globex"} {
 		says(t, m.acme, asked, "instead of "+former, "not a test restore", "globex --cluster "+clusterOf(t, m.globex))
 	}
 	mentions(t, m.explain(t), "not a test restore: agentos "+command)
@@ -226,12 +226,12 @@ func restoredSeller(t *testing.T, m *market) {
 	old.Launch(t)
 	old.AwaitReady(t)
 	mentions(t, operate(t, old, m.globex.AdminKey(t), 1, "peers", "check", "acme"), "which replaces this cluster")
-	says(t, m.acme, "peering list", " active globex")
+	says(t, m.acme, "peerings list", " active globex")
 
-	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peering", "suspend", "globex")
+	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peerings", "suspend", "globex")
 	refusesCluster(t, m.acme, "clu_next", "--unseen")
-	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peering", "reattach", "globex", "--cluster", "clu_next", "--unseen")
-	says(t, m.acme, "peering show globex", "clu_next")
+	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peerings", "reattach", "globex", "--cluster", "clu_next", "--unseen")
+	says(t, m.acme, "peerings get globex", "clu_next")
 }
 
 // restoredBuyer restores a buyer whose backup has a run as unsent that was executed afterwards.
@@ -249,7 +249,7 @@ func restoredBuyer(t *testing.T, m *market) {
 	drill, _ := saved.restoreTo(t, m.acme, onlyDialsOut)
 	failsRestored(t, drill.Client(m.buyer.Key), open, unsent)
 	mentions(t, operate(t, drill, m.acme.AdminKey(t), 1, "peers", "check", "globex"), "unless this cluster is a test restore")
-	says(t, m.globex, "peering list", " active acme")
+	says(t, m.globex, "peerings list", " active acme")
 	later := m.begin(t)
 	drill.Kill(t)
 
@@ -281,7 +281,7 @@ func restoredBoth(t *testing.T, m *market) {
 	open := m.begin(t)
 	seller := backUp(t, m.globex)
 	rotate(m.globex)
-	says(t, m.acme, "peering show globex", m.globex.Describe(t, 0).Str("cluster.ca.fingerprint"))
+	says(t, m.acme, "peerings get globex", m.globex.Describe(t, 0).Str("cluster.ca.fingerprint"))
 	rotate(m.acme)
 	lost := m.buy(t) // signed under a CA that the seller's backup doesn't know
 	m.agreed(t, lost)
@@ -296,11 +296,11 @@ func restoredBoth(t *testing.T, m *market) {
 	mentions(t, printed, fingerprint, "agentos peerings trust globex")
 	says(t, m.acme, "peers check globex", "restored with an earlier one", "peerings trust globex")
 	ca := filepath.Join(m.globex.Nodes[0].DataDir, "trust", "ca.crt")
-	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peering", "trust", "globex", "--ca", ca, "--expect-fingerprint", fingerprint)
+	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peerings", "trust", "globex", "--ca", ca, "--expect-fingerprint", fingerprint)
 
 	says(t, m.acme, "peers check globex", "globex --cluster "+clusterOf(t, m.globex), "acme --cluster "+clusterOf(t, m.acme))
 	reattach(t, m.acme, m.globex)
-	says(t, m.globex, "peering list", "detached", "acme --cluster "+clusterOf(t, m.acme))
+	says(t, m.globex, "peerings list", "detached", "acme --cluster "+clusterOf(t, m.acme))
 	reattach(t, m.globex, m.acme)
 	awaitPeer(t, m.acme, m.globex)
 	awaitPeer(t, m.globex, m.acme)
@@ -319,7 +319,7 @@ func restoredBesideReleased(t *testing.T, c *couple) {
 	released.replace(t, c.globex, nil, "--federation-advertise="+c.proxy.Addr())
 	c.proxy.To(c.globex.Nodes[0].FederationAddr())
 	says(t, c.acme, "peers check globex", "does not support reattaching", "pair again")
-	says(t, c.acme, "peering reattach globex --cluster "+clusterOf(t, c.globex), "a release without the feature reattach", "pair again")
+	says(t, c.acme, "peerings reattach globex --cluster "+clusterOf(t, c.globex), "a release without the feature reattach", "pair again")
 }
 
 // noReceiptWithReleased checks that today's side says why a run with a released peer has no receipt.

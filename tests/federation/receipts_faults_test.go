@@ -256,7 +256,7 @@ func (tr *trade) awaitStatement(
 		t.Fatalf("the statement of %s isn't ready:\n%s", at.Organization, last.Body)
 	}
 	dir = filepath.Join(t.TempDir(), "export")
-	commandAs(t, at, at.AdminKey(t), true, "peering", "statement", tr.peering, "--month", month, "--export", dir)
+	commandAs(t, at, at.AdminKey(t), true, "peerings", "statement", tr.peering, "--month", month, "--export", dir)
 	commandAs(t, at, "", true, append([]string{"receipts", "verify", dir}, tr.expect...)...)
 	return dir, s
 }

@@ -304,7 +304,7 @@ func restoresThroughBroker(t *testing.T, buyerFlag, brokerFlag string) {
 		at := companies[seller]
 		to := companies[seller-1].name + "/" + tenants[seller-1].ID
 		commandAs(t, at.Cluster, at.AdminKey(t), true,
-			append([]string{"offers", "add", translator, "--tenant", tenants[seller].ID, "--to", to, "--stream"}, flags...)...)
+			append([]string{"offers", "put", translator, "--tenant", tenants[seller].ID, "--to", to, "--stream"}, flags...)...)
 	}
 	sell(2, "--per-run", "0.01")
 	commandAs(t, companies[1].Cluster, broker.Key, true, "offers", "use", "initech/"+translator, brokerFlag)

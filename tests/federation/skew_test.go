@@ -62,15 +62,15 @@ func (h *host) pair(s *stub) {
 
 func agentOf(s *stub) string { return "agt_" + s.name }
 
-// shows waits until `peers show` prints all of want, and returns its output.
+// shows waits until `peers get` prints all of want, and returns its output.
 func (h *host) shows(s *stub, want ...string) string {
 	h.t.Helper()
 	var text string
 	if !harness.Poll(30*time.Second, 100*time.Millisecond, func() bool {
-		text = squeezed(h.agentos("root", "peers", "show", s.node, "--all").Stdout)
+		text = squeezed(h.agentos("root", "peers", "get", s.node, "--all").Stdout)
 		return !slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(text, w) })
 	}) {
-		h.t.Errorf("peers show %s prints no %q:\n%s", s.node, want, text)
+		h.t.Errorf("peers get %s prints no %q:\n%s", s.node, want, text)
 	}
 	return text
 }
@@ -241,7 +241,7 @@ func cancels(h *host, s *stub) {
 }
 
 // TestSkew_Lies tests peers that send false or invalid responses, or none. The node must not use them for as long as that
-// lasts, `peers show` must give the reason, and nothing else may change.
+// lasts, `peers get` must give the reason, and nothing else may change.
 //
 // Requirements: P2, P6.
 func TestSkew_Lies(t *testing.T) {

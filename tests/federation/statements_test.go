@@ -171,7 +171,7 @@ func (s *settlement) afterExpiry(t *testing.T) {
 func (s *settlement) export(t *testing.T, at *harness.Cluster, partner, name string) string {
 	t.Helper()
 	return commandAs(t, at, at.AdminKey(t), true,
-		"peering", "statement", partner, "--month", s.month, "--csv", s.path(name+".csv"), "--export", s.path(name))
+		"peerings", "statement", partner, "--month", s.month, "--csv", s.path(name+".csv"), "--export", s.path(name))
 }
 
 // files returns the names of an export's files that match a pattern, in order.

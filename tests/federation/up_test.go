@@ -257,20 +257,20 @@ func TestRedeploy_KeepsForwardedRun(t *testing.T) {
 			ID string `json:"peering_id"`
 		} `json:"peerings"`
 	}
-	out := d.CLI(t, "peering", "list", "--org", "globex", "--output", "json")
+	out := d.CLI(t, "peerings", "list", "--org", "globex", "--output", "json")
 	if err := json.Unmarshal([]byte(out.Stdout), &list); err != nil || len(list.Peerings) != 1 {
-		t.Fatalf("peering list: %v\n%s\n%s", err, out.Stdout, out.Stderr)
+		t.Fatalf("peerings list: %v\n%s\n%s", err, out.Stdout, out.Stderr)
 	}
 	id := list.Peerings[0].ID
-	if out := d.CLI(t, "peering", "suspend", id, "--org", "globex"); out.Code != 0 {
-		t.Fatalf("peering suspend: %d %s", out.Code, out.Stderr)
+	if out := d.CLI(t, "peerings", "suspend", id, "--org", "globex"); out.Code != 0 {
+		t.Fatalf("peerings suspend: %d %s", out.Code, out.Stderr)
 	}
 	out = d.CLI(t, "up")
 	if out.Code == 0 || !strings.Contains(out.Stderr, "agentos peerings resume "+id) {
 		t.Errorf("up with a suspended peering: exit code %d\n%s", out.Code, out.Stderr)
 	}
-	if out := d.CLI(t, "peering", "resume", id, "--org", "globex"); out.Code != 0 {
-		t.Fatalf("peering resume: %d %s", out.Code, out.Stderr)
+	if out := d.CLI(t, "peerings", "resume", id, "--org", "globex"); out.Code != 0 {
+		t.Fatalf("peerings resume: %d %s", out.Code, out.Stderr)
 	}
 	if out := d.CLI(t, "up"); out.Code != 0 {
 		t.Errorf("up after the resumption: exit code %d\n%s", out.Code, out.Stderr)
@@ -286,8 +286,8 @@ func TestRedeploy_KeepsForwardedRun(t *testing.T) {
 // commands that it suggests must pair the two again.
 func pairAnew(t *testing.T, d *harness.Deployment, id string) {
 	t.Helper()
-	if out := d.CLI(t, "peering", "revoke", id, "--yes-really"); out.Code != 0 {
-		t.Fatalf("peering revoke: %d %s", out.Code, out.Stderr)
+	if out := d.CLI(t, "peerings", "delete", id, "--yes-really"); out.Code != 0 {
+		t.Fatalf("peerings delete: %d %s", out.Code, out.Stderr)
 	}
 	out := d.CLI(t, "up")
 	if out.Code == 0 || !strings.Contains(out.Stderr, "peering is active FAILED: peering "+id+" is revoked at acme") || strings.Contains(out.Stderr, `"level":"info"`) {

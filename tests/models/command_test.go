@@ -24,20 +24,20 @@ func TestCommand(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if out := d.CLI(t, "models", "connect", "mistral", "--url", s.URL, "--key-file", bad); out.Code == 0 || !strings.Contains(out.Stderr, "key") || strings.Contains(out.Stdout+out.Stderr, "another-key") {
+	if out := d.CLI(t, "models", "put", "mistral", "--url", s.URL, "--key-file", bad); out.Code == 0 || !strings.Contains(out.Stderr, "key") || strings.Contains(out.Stdout+out.Stderr, "another-key") {
 		t.Errorf("a wrong key: %+v", out)
 	}
 	if out := d.CLI(t, "models", "backends"); strings.Contains(out.Stdout, "mistral") {
 		t.Errorf("the failed connection was stored: %s", out.Stdout)
 	}
-	if out := d.CLI(t, "models", "connect", "mistral", "--url", s.URL, "--key-file", good); out.Code != 0 {
+	if out := d.CLI(t, "models", "put", "mistral", "--url", s.URL, "--key-file", good); out.Code != 0 {
 		t.Fatalf("%+v", out)
 	}
 	out := d.CLI(t, "runs", "create", "--agent", "agt_sample_echo_v1", "--text", "good morning", "--watch")
 	if out.Code != 0 || !strings.Contains(out.Stdout, "mistral/"+s.Model) || strings.Contains(out.Stdout, "echo:") {
 		t.Errorf("a run of a sample agent: %+v", out)
 	}
-	if out := d.CLI(t, "models", "show", "mistral", "--output", "json"); out.Code != 0 || strings.Contains(out.Stdout, s.Key) {
+	if out := d.CLI(t, "models", "get", "mistral", "--output", "json"); out.Code != 0 || strings.Contains(out.Stdout, s.Key) {
 		t.Errorf("%+v", out)
 	}
 	if strings.Contains(d.Log(), s.Key) {

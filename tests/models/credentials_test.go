@@ -52,7 +52,7 @@ func TestCommand_Credentials(t *testing.T) {
 		return out.Stdout + out.Stderr
 	}
 	connect := []string{
-		"models", "connect", "anthropic", "--key-command", "corp", "--header-file", write("headers", "anthropic-workspace-id: "+workspace),
+		"models", "put", "anthropic", "--key-command", "corp", "--header-file", write("headers", "anthropic-workspace-id: "+workspace),
 		"--server-ca-file", write("ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw}))),
 	}
 	if out := cli(2, append(connect, "--url", s.URL)...); !strings.Contains(out, "allows: "+front.URL) {
@@ -64,7 +64,7 @@ func TestCommand_Credentials(t *testing.T) {
 			t.Errorf("%v doesn't warn of the model without a price: %s", args[:2], out)
 		}
 	}
-	if out := cli(0, "models", "show", "anthropic"); strings.Count(out, "no price") != 1 || !strings.Contains(out, "Anthropic-Workspace-Id") {
+	if out := cli(0, "models", "get", "anthropic"); strings.Count(out, "no price") != 1 || !strings.Contains(out, "Anthropic-Workspace-Id") {
 		t.Errorf("shown as %s", out)
 	}
 
@@ -77,7 +77,7 @@ func TestCommand_Credentials(t *testing.T) {
 	if out := cli(0, "models", "list"); strings.Contains(out, "for anthropic/") {
 		t.Errorf("with a price: %s", out)
 	}
-	cli(0, "models", "show", "anthropic", "--output", "json")
+	cli(0, "models", "get", "anthropic", "--output", "json")
 	cli(0, "audit", "list", "--tenant", "platform", "--all", "--output", "json")
 	for _, secret := range []string{workspace, s.Key, "rotated-7c1e55d2"} {
 		if strings.Contains(shown+d.Log(), secret) {

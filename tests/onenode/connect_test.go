@@ -36,7 +36,7 @@ func TestConnect_TwoCommands(t *testing.T) {
 			t.Errorf("%v shows the key", args)
 		}
 	}
-	cli(0, "serves fast, balanced, premium", "models", "connect", "openai", "--url", server.URL, "--key-file", keyFile)
+	cli(0, "serves fast, balanced, premium", "models", "put", "openai", "--url", server.URL, "--key-file", keyFile)
 	cli(0, "ok by openai/", "runs", "create", "--agent", "agt_sample_echo_v1", "--text", "/tools", "--watch")
 
 	cli(0, "", "validate") // which the connected model must not answer
@@ -44,13 +44,13 @@ func TestConnect_TwoCommands(t *testing.T) {
 	cli(0, "doesn't list model openai/gpt-40", "models", "tier", "fast", "openai/gpt-40, openai/"+server.Model)
 	cli(0, server.Model, "models", "tier", "fast", "openai/"+server.Model)
 	cli(0, "openai/"+server.Model, "models", "chat", "--text", "hello")
-	cli(2, "rejected the API key", "models", "connect", "other", "--url", server.URL, "--key-file", wrong)
-	cli(3, "", "models", "show", "other")
+	cli(2, "rejected the API key", "models", "put", "other", "--url", server.URL, "--key-file", wrong)
+	cli(3, "", "models", "get", "other")
 	d.Kill(t)
 	d.Up(t)
 	cli(0, "openai/"+server.Model, "models", "chat", "--text", "hello")
-	cli(5, "the tier fast", "models", "disconnect", "openai")
+	cli(5, "the tier fast", "models", "delete", "openai")
 	cli(0, "", "models", "tier", "fast", "--automatic")
-	cli(0, "disconnected openai", "models", "disconnect", "openai")
-	cli(3, "", "models", "show", "openai")
+	cli(0, "disconnected openai", "models", "delete", "openai")
+	cli(3, "", "models", "get", "openai")
 }

@@ -135,7 +135,7 @@ func TestHealth(t *testing.T) {
 		}
 	}
 	m := harness.NewClient(suite.Shared(t).Node().AdminURL, "").Want(t, 200, "GET", "/metrics", nil)
-	for _, name := range []string{"agentos_run_count", "agentos_active_runs", "agentos_queue_depth"} {
+	for _, name := range []string{"agentos_runs_total", "agentos_active_runs", "agentos_queue_depth"} {
 		if !strings.Contains(string(m.Body), name) {
 			t.Errorf("no %s in the metrics", name)
 		}

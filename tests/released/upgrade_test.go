@@ -15,15 +15,15 @@ import (
 
 // stored lists commands that print stored data, which an upgrade leaves as it was.
 var stored = []string{
-	"agents get agt_mine", "agents list", "tools get tool.weather", "tools list", "memory get notes first", "policy get pol_mine", "policy list",
-	"tenants get tnt_mine", "tenants list", "tenants quotas tnt_demo", "keys list", "routes list", "routes show rte_globex_summarizer", "peering list",
+	"agents get agt_mine", "agents list", "tools get tool.weather", "tools list", "memory get notes first", "rulesets get pol_mine", "rulesets list",
+	"tenants get tnt_mine", "tenants list", "tenants quotas tnt_demo", "keys list", "routes list", "routes get rte_globex_summarizer", "peerings list",
 	"runs list", "runs list --org globex", "agents list --org globex", "audit list", "models list", "models prices",
 }
 
 // computed lists commands that print the present state, of which only the members must stay.
 var computed = []string{
-	"status", "version", "cluster status", "cluster members", "peers list", "peers show stk_globex_node_01", "routes explain --agent agt_globex_summarizer_v1", "usage",
-	"memory search notes --query monday", "policy check --text ann@example.com", "models chat --text hello", "audit verify", "node config --print",
+	"status", "version", "cluster status", "cluster members", "peers list", "peers get stk_globex_node_01", "routes explain --agent agt_globex_summarizer_v1", "usage",
+	"memory search notes --query monday", "rulesets check --text ann@example.com", "models chat --text hello", "audit verify", "node config --print",
 }
 
 // upgrade lets today's binary continue a deployment of a release: two organisations with data of every kind and with
@@ -72,9 +72,9 @@ func fill(t *testing.T, d *harness.Deployment) {
 		}
 	}
 	for _, command := range []string{
-		"agents put agt_mine --file agent.json", "tools put tool.weather --file tool.json", "policy put pol_mine --file policy.json",
+		"agents put agt_mine --file agent.json", "tools put tool.weather --file tool.json", "rulesets put pol_mine --file policy.json",
 		`memory put notes first --value "on_monday" --metadata {"kind":"note"}`, "tenants create tnt_mine --name Mine --plan standard",
-		"keys issue --principal svc_ci --role tenant_service --out ci.key", "routes put rte_canary --label team=red --to local=95 --to globex=5",
+		"keys create --principal svc_ci --role tenant_service --out ci.key", "routes put rte_canary --label team=red --to local=95 --to globex=5",
 		`runs create --watch --agent agt_mine --text /call tool.kv.put {"key":"k","value":42}`,
 		"runs create --watch --agent agt_globex_summarizer_v1 --text hello",
 	} {

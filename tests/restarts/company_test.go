@@ -114,7 +114,7 @@ func (c *company) buyFrom(t *testing.T, seller *company, flags ...string) {
 		harness.JSON(`{"token":%q,"expect_fingerprint":%q}`, invited.Str("token"), invited.Str("peering.fingerprints.ours")))
 
 	seller.putAgent(t, sold, "tool.pay")
-	seller.mustCommand(t, seller.AdminKey(t), "offers", "add", sold, "--tenant", seller.tenant.ID,
+	seller.mustCommand(t, seller.AdminKey(t), "offers", "put", sold, "--tenant", seller.tenant.ID,
 		"--to", c.Organization+"/"+c.tenant.ID, "--per-run", "0.25")
 
 	offer := seller.Organization + "/" + sold

@@ -19,7 +19,6 @@ var (
 // Commands returns each command of the command line, and each of its flags.
 func Commands(root string) ([]string, error) {
 	var all []string
-	var renamed [][]string // a command or its last word, then its former names
 	command := ""
 	err := lines(root, "docs/cli.md", func(line string) {
 		name, heading := strings.CutPrefix(line, "## ")
@@ -29,35 +28,13 @@ func Commands(root string) ([]string, error) {
 			all = append(all, name)
 		case heading:
 			command = ""
-		case command == "" && (strings.HasPrefix(line, "| `agentos ") || strings.HasPrefix(line, "| every `")):
-			var names []string
-			for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(line, -1) {
-				names = append(names, m[1])
-			}
-			renamed = append(renamed, names)
 		case command != "":
 			for _, flag := range firstCell(line, "| `-", flagName) {
 				all = append(all, command+" "+flag)
 			}
 		}
 	})
-	for _, names := range slices.Backward(renamed) { // commands before their groups
-		all = append(all, formerNames(all, names[0], names[1:])...)
-	}
 	return sorted(all), err
-}
-
-// formerNames returns the entries of all that contain a command, with each alias for its last word.
-func formerNames(all []string, command string, aliases []string) (former []string) {
-	group := command[:strings.LastIndexByte(command, ' ')+1]
-	for _, entry := range all {
-		if before, after, found := strings.Cut(" "+entry+" ", " "+command+" "); found {
-			for _, alias := range aliases {
-				former = append(former, strings.TrimSpace(before+" "+group+alias+" "+after))
-			}
-		}
-	}
-	return former
 }
 
 // Settings returns each setting of a node, by each of its names.

@@ -26,7 +26,7 @@ func Features(root string) (map[string]int, error) {
 	supported, _ := constant.Int64Val(registry.Scope().Lookup("StoreVersion").(*types.Const).Val())
 	versions := map[string]int{}
 	for _, name := range pkg.Scope().Names() {
-		if c, ok := pkg.Scope().Lookup(name).(*types.Const); ok && c.Type().String() == module+"feature.Feature" {
+		if c, ok := pkg.Scope().Lookup(name).(*types.Const); ok && c.Type().String() == pkg.Path()+".Feature" {
 			version, _ := constant.Int64Val(c.Val())
 			if version > supported {
 				return nil, fmt.Errorf("feature.%s must be at most registry.StoreVersion (%d), got %d", name, supported, version)

@@ -3,7 +3,6 @@ package stable_test
 import (
 	"flag"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -11,10 +10,10 @@ import (
 	"github.com/nexixai/agentos/tests/stable"
 )
 
-var update = flag.Bool("update", false, "add to the lists of what is released: go test ./tests/stable -update")
+var update = flag.Bool("update", false, "record the lists of what is released anew: go test ./tests/stable -update")
 
-// Whatever was released is still there, under the same name and with the same type. New arguments
-// of released store commands are listed in gates.txt.
+// Whatever was released is still there, under the same name and with the same type, unless the
+// changelog names its removal. New arguments of released store commands are listed in gates.txt.
 //
 // Requirements: V4.
 func TestReleased(t *testing.T) {
@@ -22,6 +21,11 @@ func TestReleased(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	removed, err := stable.ReadRemovals(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for name, now := range map[string]func(root string) ([]string, error){
 		"go": stable.GoAPI, "commands": stable.Commands, "settings": stable.Settings, "metrics": stable.Metrics,
 		"store": stable.StoreCommands,
@@ -36,12 +40,9 @@ func TestReleased(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			kept := slices.Collect(strings.Lines(string(text)))
-			for i, line := range kept {
-				kept[i] = strings.TrimSuffix(line, "\n")
-				if _, found := slices.BinarySearch(have, kept[i]); !found {
-					t.Errorf("released, and gone or changed: %s", kept[i])
-				}
+			kept := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
+			for _, line := range removed.Unnamed(kept, have) {
+				t.Errorf("released, gone or changed, and not under \"Removed names\" in the changelog: %s", line)
 			}
 			if len(have) < 10 {
 				t.Errorf("only %d lines were found", len(have))

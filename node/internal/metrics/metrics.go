@@ -65,33 +65,31 @@ func New(version, gitSHA string, organizationOf func(trustDomain string) string)
 	m := &Metrics{Registry: metric.NewRegistry(), Deliveries: metric.NewDeliveries(), organizationOf: organizationOf}
 	m.tenants.tools = make(map[string][]string)
 	m.Registry.MustRegister(m.Deliveries)
-	m.runs = m.counter("runs_total", "run_count", "Runs that ended on this node, by final status.", "status")
-	m.former("run_success", m.runs, prometheus.Labels{"status": string(run.Completed)})
-	m.former("run_failure", m.runs, prometheus.Labels{"status": string(run.Failed)})
+	m.runs = m.counter("runs_total", "Runs that ended on this node, by final status.", "status")
 	m.tenantRuns = m.tenantCounter("tenant_runs_total", "Runs that ended on this node, by tenant and final status.", "tenant", "status")
-	m.runWait = m.runDuration("run_wait_duration_seconds", "", "Time from a run's creation until a worker starts it.").WithLabelValues()
-	m.runTime = m.runDuration("run_duration_seconds", "run_latency_ms", "Time from a run's creation to its end.", "status")
-	m.stepTime = m.duration("step_duration_seconds", "step_latency_ms", "Duration of a step.", "kind", "status")
-	m.toolTime = m.duration("tool_duration_seconds", "tool_latency_ms", "Duration of a tool call.", "tool")
-	m.toolCalls = m.counter("tool_calls_total", "tool_call_count", "Tool calls, by final status.", "tool", "status")
-	m.modelCalls = m.counter("model_requests_total", "model_request_count", "Requests to model backends; each attempt counts.", "backend", "operation")
-	m.modelErrors = m.counter("model_errors_total", "model_error_count", "Failed requests to model backends, by error code.", "backend", "code")
-	m.modelTime = m.duration("model_duration_seconds", "model_latency_ms", "Duration of a request to a model backend.", "backend", "operation")
-	m.modelCost = m.counter("model_cost_usd_total", "", "Cost of model calls according to the price list, in US dollars.", "backend")
-	m.tokens = m.counter("model_tokens_total", "token_usage", "Tokens that backends reported.", "backend", "direction")
-	m.routes = m.counter("model_routes_total", "route_distribution", "Model calls, by the backend and model that they were routed to.", "backend", "model")
-	m.blocks = m.counter("policy_blocks_total", "", "Inputs and answers of models that policy has blocked.").WithLabelValues()
-	m.redactions = m.counter("policy_redactions_total", "", "Redactions in inputs and answers of models.").WithLabelValues()
-	m.markedCalls = m.counter("policy_marked_tool_calls_total", "", "Answers with a tool call that contains a redaction mark instead of a value.").WithLabelValues()
-	m.requests = m.counter("http_requests_total", "http_request_count", "HTTP requests, by route template and status class.", "method", "route", "class")
-	m.requestTime = m.duration("http_request_duration_seconds", "http_request_latency_ms", "Duration of an HTTP request; for an event stream, the time until it starts.", "route")
-	m.refusals = m.counter("auth_failures_total", "auth_failure_count", "Requests refused as unauthorized or forbidden.", "code")
-	m.forwards = m.counter("forwards_total", "forward_count", "Attempts to forward runs to peers, by outcome: accepted, refused, unreachable, lost, disbelieved, ended.", "organization", "outcome")
-	m.forwardTime = m.runDuration("forward_duration_seconds", "forward_latency_ms",
+	m.runWait = m.runDuration("run_wait_duration_seconds", "Time from a run's creation until a worker starts it.").WithLabelValues()
+	m.runTime = m.runDuration("run_duration_seconds", "Time from a run's creation to its end.", "status")
+	m.stepTime = m.duration("step_duration_seconds", "Duration of a step.", "kind", "status")
+	m.toolTime = m.duration("tool_duration_seconds", "Duration of a tool call.", "tool")
+	m.toolCalls = m.counter("tool_calls_total", "Tool calls, by final status.", "tool", "status")
+	m.modelCalls = m.counter("model_requests_total", "Requests to model backends; each attempt counts.", "backend", "operation")
+	m.modelErrors = m.counter("model_errors_total", "Failed requests to model backends, by error code.", "backend", "code")
+	m.modelTime = m.duration("model_duration_seconds", "Duration of a request to a model backend.", "backend", "operation")
+	m.modelCost = m.counter("model_cost_usd_total", "Cost of model calls according to the price list, in US dollars.", "backend")
+	m.tokens = m.counter("model_tokens_total", "Tokens that backends reported.", "backend", "direction")
+	m.routes = m.counter("model_routes_total", "Model calls, by the backend and model that they were routed to.", "backend", "model")
+	m.blocks = m.counter("policy_blocks_total", "Inputs and answers of models that policy has blocked.").WithLabelValues()
+	m.redactions = m.counter("policy_redactions_total", "Redactions in inputs and answers of models.").WithLabelValues()
+	m.markedCalls = m.counter("policy_marked_tool_calls_total", "Answers with a tool call that contains a redaction mark instead of a value.").WithLabelValues()
+	m.requests = m.counter("http_requests_total", "HTTP requests, by route template and status class.", "method", "route", "class")
+	m.requestTime = m.duration("http_request_duration_seconds", "Duration of an HTTP request; for an event stream, the time until it starts.", "route")
+	m.refusals = m.counter("auth_failures_total", "Requests refused as unauthorized or forbidden.", "code")
+	m.forwards = m.counter("forwards_total", "Attempts to forward runs to peers, by outcome: accepted, refused, unreachable, lost, disbelieved, ended.", "organization", "outcome")
+	m.forwardTime = m.runDuration("forward_duration_seconds",
 		"Time until the outcome of a forward was known; for accepted and ended, since the run's creation.", "outcome")
-	m.sentRuns = m.counter("sent_runs_total", "", "Runs that were sent to peers and ended on this node.", "organization", "status")
-	m.receivedForwards = m.counter("received_forwards_total", "", "Forwards from peers: accepted or refused.", "organization", "outcome")
-	m.receivedRuns = m.counter("received_runs_total", "", "Runs from peers that ended on this node.", "organization", "status")
+	m.sentRuns = m.counter("sent_runs_total", "Runs that were sent to peers and ended on this node.", "organization", "status")
+	m.receivedForwards = m.counter("received_forwards_total", "Forwards from peers: accepted or refused.", "organization", "outcome")
+	m.receivedRuns = m.counter("received_runs_total", "Runs from peers that ended on this node.", "organization", "status")
 	m.tenantToolCalls = m.tenantCounter("tenant_tool_calls_total", "Calls of tenants' tools: ok or failed.", "tenant", "tool", "outcome")
 	m.Constant("build_info", "Always 1; the labels identify the binary.", 1, prometheus.Labels{"version": version, "git_sha": gitSHA})
 	m.Constant("start_time_seconds", "Unix time at which this node started.", float64(time.Now().UnixMilli())/1000, nil)
@@ -109,26 +107,23 @@ func New(version, gitSHA string, organizationOf func(trustDomain string) string)
 	return m
 }
 
-// counter registers a counter, also under its former name if it has one.
-func (m *Metrics) counter(name, former, help string, labels ...string) *prometheus.CounterVec {
+// counter registers a counter.
+func (m *Metrics) counter(name, help string, labels ...string) *prometheus.CounterVec {
 	c := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: metric.Namespace, Name: name, Help: help}, labels)
 	m.Registry.MustRegister(c)
-	if former != "" {
-		m.former(former, c, nil)
-	}
 	return c
 }
 
-// duration registers a histogram of times, also under its former name if it has one, which is in milliseconds.
-func (m *Metrics) duration(name, former, help string, labels ...string) *prometheus.HistogramVec {
-	return m.histogram(name, former, help, callBuckets(), labels)
+// duration registers a histogram of times.
+func (m *Metrics) duration(name, help string, labels ...string) *prometheus.HistogramVec {
+	return m.histogram(name, help, callBuckets(), labels)
 }
 
 // runDuration is like duration, for times that can be as long as a run that waits for a person.
-func (m *Metrics) runDuration(name, former, help string, labels ...string) *prometheus.HistogramVec {
+func (m *Metrics) runDuration(name, help string, labels ...string) *prometheus.HistogramVec {
 	const minute, hour = 60, 3600
 	buckets := append(callBuckets(), 5*minute, 10*minute, 20*minute, 30*minute, hour, 3*hour, 8*hour, 24*hour)
-	return m.histogram(name, former, help, buckets, labels)
+	return m.histogram(name, help, buckets, labels)
 }
 
 // callBuckets returns the bounds in seconds that every histogram of times has.
@@ -136,22 +131,11 @@ func callBuckets() []float64 {
 	return []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 180}
 }
 
-func (m *Metrics) histogram(name, former, help string, buckets []float64, labels []string) *prometheus.HistogramVec {
+func (m *Metrics) histogram(name, help string, buckets []float64, labels []string) *prometheus.HistogramVec {
 	options := prometheus.HistogramOpts{Namespace: metric.Namespace, Name: name, Help: help, Buckets: buckets}
 	h := prometheus.NewHistogramVec(options, labels)
 	m.Registry.MustRegister(h)
-	if former != "" {
-		m.Registry.MustRegister(&metric.Renamed{Of: h, Name: metric.Namespace + "_" + former, Help: FormerHelp, Scale: 1000})
-	}
 	return h
-}
-
-// FormerHelp is the help text of a metric under its former name.
-const FormerHelp = "Deprecated; docs/metrics.md names what replaces it."
-
-// former serves the metrics of c with the labels only under a former name too.
-func (m *Metrics) former(name string, c prometheus.Collector, only prometheus.Labels) {
-	m.Registry.MustRegister(&metric.Renamed{Of: c, Name: metric.Namespace + "_" + name, Help: FormerHelp, Only: only})
 }
 
 // Constant registers a gauge that never changes.
@@ -169,13 +153,10 @@ func (m *Metrics) Labeled(name, help string, labels prometheus.Labels, read func
 	m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: metric.Namespace, Name: name, Help: help, ConstLabels: labels}, read))
 }
 
-// Total registers a counter whose value another package keeps, also under its former names. It is read like a gauge.
-func (m *Metrics) Total(name, help string, read func() int64, former ...string) {
+// Total registers a counter whose value another package keeps. It is read like a gauge.
+func (m *Metrics) Total(name, help string, read func() int64) {
 	c := prometheus.NewCounterFunc(prometheus.CounterOpts{Namespace: metric.Namespace, Name: name, Help: help}, func() float64 { return float64(read()) })
 	m.Registry.MustRegister(c)
-	for _, name := range former {
-		m.former(name, c, nil)
-	}
 }
 
 // Started implements loop.Observer.

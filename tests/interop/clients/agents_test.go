@@ -131,7 +131,7 @@ func TestAgentsAsModels(t *testing.T) {
 	putDesk(t, buyer, "agt_desk", payments.URL)
 	putDesk(t, seller, "agt_partner", payments.URL)
 
-	add := []string{"offers", "add", "--tenant", seller.ID, "--to", "acme/" + buyer.ID}
+	add := []string{"offers", "put", "--tenant", seller.ID, "--to", "acme/" + buyer.ID}
 	command(t, host, slices.Concat(add, []string{"agt_partner"})...)
 	command(t, host, slices.Concat(add, []string{"agt_model", "--model", echo})...)
 	letApprove(t, host, buyer.ID)

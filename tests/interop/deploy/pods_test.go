@@ -77,7 +77,7 @@ func TestKubernetes_Pods(t *testing.T) {
 		}
 		return out
 	}
-	if out := admin("peering invite"); !strings.Contains(out.Stderr, "--federation-advertise") {
+	if out := admin("peerings create"); !strings.Contains(out.Stderr, "--federation-advertise") {
 		t.Errorf("an invitation with the addresses of pods has no warning:\n%s", out.Stderr)
 	}
 	admin("backup --out acme.backup")
@@ -103,7 +103,7 @@ func TestKubernetes_Pods(t *testing.T) {
 		}
 		nodes = p.start(t, names)
 		p.awaitReady(t)
-		if out := admin("peering invite"); strings.Contains(out.Stderr, "warning") {
+		if out := admin("peerings create"); strings.Contains(out.Stderr, "warning") {
 			t.Errorf("after the job %s, an invitation with the outer address:\n%s", procedure.job, out.Stderr)
 		}
 		stop(t, nodes)

@@ -41,7 +41,7 @@ func (w *world) testLoading(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out := w.deployment.CLI(t, "models", "connect", "slow", "--kind", "llamacpp", "--url", serve(t, pipe, 503))
+	out := w.deployment.CLI(t, "models", "put", "slow", "--kind", "llamacpp", "--url", serve(t, pipe, 503))
 	if out.Code == 0 || !strings.Contains(out.Stderr, "Retry later") || strings.Contains(strings.ToLower(out.Stderr), "start ") {
 		t.Errorf("%+v", out)
 	}

@@ -81,8 +81,7 @@ func (a *App) commandIn(text string) string {
 	for {
 		rest := strings.TrimPrefix(text[end:], " ")
 		word := rest[:strings.IndexAny(rest+" ", " ,;:.)'\n")]
-		// Nodes of earlier releases use former names in their messages.
-		i := slices.IndexFunc(cmd.Commands(), func(sub *cobra.Command) bool { return sub.Name() == word || sub.HasAlias(word) })
+		i := slices.IndexFunc(cmd.Commands(), func(sub *cobra.Command) bool { return sub.Name() == word })
 		if i < 0 {
 			return text[:end]
 		}

@@ -14,7 +14,7 @@ import (
 func (a *App) contextsCommand() *cobra.Command {
 	return Group(
 		&cobra.Command{
-			Use: "contexts", Aliases: []string{"context"}, Short: "Manage contexts: named cluster URLs and keys",
+			Use: "contexts", Short: "Manage contexts: named cluster URLs and keys",
 			Long: `A context stores a cluster's URLs and the paths of your keys under a name. Select one with
 --context or AGENTOS_CONTEXT, or make it the current one. The current context applies unless
 --api-url, --state-dir, --org or their environment variables select something else.`,
@@ -28,9 +28,8 @@ func (a *App) contextsCommand() *cobra.Command {
 
 func (a *App) contextsSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "put CONTEXT",
-		Aliases: []string{"set"},
-		Short:   "Create or change a context",
+		Use:   "put CONTEXT",
+		Short: "Create or change a context",
 		Long: `Create a context from --api-url, --key-file, --ca-file, --tenant and the flags below, or change
 the values that you give. An empty value removes one. Commands of a platform administrator use
 --admin-url and --admin-key-file if the context has them.

@@ -7,12 +7,9 @@ import (
 	"github.com/nexixai/agentos/internal/duration"
 )
 
-// applyGrammar lets every get below parent keep its former name, and every duration take days.
+// applyGrammar lets every duration flag below parent take days.
 func applyGrammar(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
-		if cmd.Name() == "get" {
-			cmd.Aliases = append(cmd.Aliases, "show")
-		}
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			if f.Value.Type() != "duration" {
 				return

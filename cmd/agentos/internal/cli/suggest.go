@@ -171,10 +171,10 @@ func suggestBelow(cmd *cobra.Command, words []string) []string {
 	return slices.Concat(strings.Fields(cmd.CommandPath()), words)
 }
 
-// subcommand returns the command of group that has this name or alias, or nil.
+// subcommand returns the command of group that has this name, or nil.
 func subcommand(group *cobra.Command, name string) *cobra.Command {
 	for _, cmd := range group.Commands() {
-		if cmd.Name() == name || cmd.HasAlias(name) {
+		if cmd.Name() == name {
 			return cmd
 		}
 	}

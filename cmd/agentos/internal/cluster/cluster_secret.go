@@ -59,7 +59,7 @@ Start every node with it each time, so that a node that has lost its data direct
 			}, list.Heads...)
 		}),
 	}, a.ActionCommand(&cobra.Command{
-		Use: "delete SECRET_ID", Aliases: []string{"revoke"},
+		Use:   "delete SECRET_ID",
 		Short: "Revoke a join secret; nodes that joined with it stay members", Example: "  agentos cluster secret delete jsc_01M88EWZRKHYCPY2TM4VX7W4N6",
 	}, cli.RolePlatformAdmin, "one join secret id", "revoked", (*client.Client).RevokeJoinSecret))
 }

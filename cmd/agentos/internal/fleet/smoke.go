@@ -91,7 +91,7 @@ func (s *smoke) tenant(ctx context.Context) (string, error) {
 	return t.ID + " is active", nil
 }
 
-const runCounter = "agentos_run_count"
+const runCounter = "agentos_runs_total"
 
 func (s *smoke) metrics(ctx context.Context) (string, error) {
 	var err error
@@ -100,7 +100,7 @@ func (s *smoke) metrics(ctx context.Context) (string, error) {
 }
 
 // runSamples matches the samples of the run counter, with their values, and the line that says its type.
-var runSamples = regexp.MustCompile(`(?m)^(?:# TYPE )?` + runCounter + `(?:_total)?(?:\{.*\})? (\S+)$`)
+var runSamples = regexp.MustCompile(`(?m)^(?:# TYPE )?` + runCounter + `(?:\{.*\})? (\S+)$`)
 
 // countRuns returns the sum of the run counter over the organisation's answering nodes, since any of them may have executed the run.
 func (s *smoke) countRuns(ctx context.Context) (sum float64, err error) {

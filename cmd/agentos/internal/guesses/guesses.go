@@ -1,5 +1,6 @@
 // Package guesses holds the names that users of other tools try: Nomad, Consul, kubectl,
-// docker and Tailscale. They are suggested, never accepted, so they don't become part of the grammar.
+// docker and Tailscale. It also holds the former names of our own commands. They are suggested, never
+// accepted, so they don't become part of the grammar.
 package guesses
 
 // Commands maps what people type to the command that does it. Nouns are singular or plural as
@@ -46,6 +47,13 @@ var Commands = map[string]string{
 	"contexts switch": "contexts use", "contexts use-context": "contexts use",
 	"contexts get-contexts": "contexts list", "contexts current-context": "contexts list",
 	"contexts set-context": "contexts put",
+
+	// Former names.
+	"cluster secret revoke": "cluster secret delete", "contexts set": "contexts put", "files add": "files create",
+	"keys issue": "keys create", "keys revoke": "keys delete",
+	"models connect": "models put", "models disconnect": "models delete",
+	"offers add": "offers put", "offers create": "offers put", "offers remove": "offers delete",
+	"peerings invite": "peerings create", "peerings revoke": "peerings delete",
 }
 
 // The hints for things that have no command of their own.
@@ -86,13 +94,13 @@ var Nouns = map[string]string{
 	"namespace": "tenants", "namespaces": "tenants", "ns": "tenants",
 	"token": "keys", "tokens": "keys", "acl": "keys",
 	"partner": "peers", "partners": "peers", "federation": "peers",
-	"policies": "rulesets", "kv": "memory", "cron": "schedules", "config": "contexts",
+	"policy": "rulesets", "policies": "rulesets", "kv": "memory", "cron": "schedules", "config": "contexts",
 	"backups": "backup", "snapshot": "backup",
 }
 
 // Verbs maps a verb to those that may mean the same. The first that a group has is suggested.
 var Verbs = map[string][]string{
-	"ls": {"list"}, "ps": {"list"}, "all": {"list"}, "get": {"status", "list"}, "show": {"status", "list"},
+	"ls": {"list"}, "ps": {"list"}, "all": {"list"}, "get": {"status", "list"}, "show": {"get", "status", "list"},
 	"describe": {"get", "status"}, "inspect": {"get", "status"}, "info": {"get", "status"},
 	"view": {"get"}, "read": {"get"}, "cat": {"get"}, "status": {"get"},
 	"add": {"put", "create"}, "new": {"put", "create"}, "create": {"put"}, "put": {"create"},

@@ -45,7 +45,7 @@ func backendCommands(a *cli.App) []*cobra.Command {
 			Use: "get NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models get local",
 		}, (*client.Client).GetBackend),
 		a.NameDependents(a.ActionCommand(&cobra.Command{
-			Use: "delete NAME", Aliases: []string{"disconnect"},
+			Use:   "delete NAME",
 			Short: "Disconnect a model backend; calls in progress continue", Example: "  agentos models delete local",
 		}, cli.RolePlatformAdmin, id, "disconnected", (*client.Client).DeleteBackend), "model", cli.RolePlatformAdmin, cli.RoleTenantAdmin),
 	}
@@ -58,9 +58,8 @@ func modelsConnectCommand(a *cli.App) *cobra.Command {
 	var exclusive bool
 	var credentials credentialFlags
 	cmd := &cobra.Command{
-		Use:     "put NAME",
-		Aliases: []string{"connect"},
-		Short:   "Connect a model server, or change its settings",
+		Use:   "put NAME",
+		Short: "Connect a model server, or change its settings",
 		Long: `Connect a model server, or change its settings. All nodes use it at once. The node first lists the
 server's models, and stores nothing if the server doesn't respond. The tenant of your API key may then use the models,
 or the tenants that --tenant names, with commas between them. The backend then belongs to those: they get their own and

@@ -25,7 +25,7 @@ func policyCommand(a *cli.App) *cobra.Command {
 	}
 	return cli.Group(
 		&cobra.Command{
-			Use: "rulesets", Aliases: []string{"policy"},
+			Use:     "rulesets",
 			Short:   "Check a text against policy; list, show, put and delete rulesets",
 			Example: "  agentos rulesets check --text \"write to ann@example.com\"\n  agentos rulesets put pol_mine --file policy.yaml",
 		},

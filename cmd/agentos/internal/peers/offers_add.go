@@ -19,7 +19,7 @@ import (
 	"github.com/nexixai/agentos/peer/offer"
 )
 
-// offerFlags are the flags of offers add.
+// offerFlags are the flags of offers put.
 type offerFlags struct {
 	offer                        client.NewOffer
 	to, from, keyOut             string
@@ -34,9 +34,8 @@ type offerFlags struct {
 func offersAddCommand(a *cli.App) *cobra.Command {
 	var f offerFlags
 	cmd := &cobra.Command{
-		Use:     "put (AGENT | --tool TOOL | --model MODEL) (--to ORGANISATION[/TENANT] | --to-customer ID)",
-		Aliases: []string{"add", "create"},
-		Short:   "Offer an agent, a tool or a model to a peer or a customer",
+		Use:   "put (AGENT | --tool TOOL | --model MODEL) (--to ORGANISATION[/TENANT] | --to-customer ID)",
+		Short: "Offer an agent, a tool or a model to a peer or a customer",
 		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant
 that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
 tool or the model; AGENT is then its id. Without a price the offer is free. Adding an offer again changes it: a price is
@@ -297,7 +296,7 @@ func findOffers(ctx context.Context, c *cli.Conn, tenantID, agentID, to string) 
 func offersRemoveCommand(a *cli.App) *cobra.Command {
 	var to, customerID, toolID, modelRef string
 	cmd := &cobra.Command{
-		Use: "delete (AGENT | --tool TOOL | --model MODEL)", Aliases: []string{"remove"},
+		Use:   "delete (AGENT | --tool TOOL | --model MODEL)",
 		Short: "Withdraw an offer, and remove its agent from the peer's grant",
 		Long: `Withdraw an offer, named by its agent or by its id, and remove the agent from the peer's grant. Runs
 in progress keep their terms, but a waiting run fails when it resumes if the grant no longer has the agent.

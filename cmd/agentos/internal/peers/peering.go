@@ -66,7 +66,7 @@ func peeringCommand(a *cli.App) *cobra.Command {
 	}
 	return cli.Group(
 		&cobra.Command{
-			Use: "peerings", Aliases: []string{"peering"},
+			Use:   "peerings",
 			Short: "Pair this cluster with another organisation's",
 			Long: `Pair this cluster with another organisation's. One side invites, the other accepts; from then on each trusts the other's
 CA. The other organisation may do nothing here until you grant it rights with "agentos offers" or "agentos grants".
@@ -95,9 +95,8 @@ func peeringInviteCommand(a *cli.App) *cobra.Command {
 	var ttl time.Duration
 	var out, peeringID, url string
 	cmd := &cobra.Command{
-		Use:     "create",
-		Aliases: []string{"invite"},
-		Short:   "Create an invitation for another organisation",
+		Use:   "create",
+		Short: "Create an invitation for another organisation",
 		Long: `Create an invitation that lets one other cluster pair with this one. It contains the addresses of this cluster's federation
 listeners and the fingerprint of its CA. It is shown once: treat it like a password, and send the fingerprint over another channel.`,
 		Example: "  agentos peerings create\n  agentos peerings create --ttl 1h --out invitation\n" +
@@ -311,9 +310,8 @@ func grantLimits(g *client.Grant) (parts []string) {
 func peeringRevokeCommand(a *cli.App) *cobra.Command {
 	var sure bool
 	cmd := a.ActionCommand(&cobra.Command{
-		Use:     "delete PEERING --yes-really",
-		Aliases: []string{"revoke"},
-		Short:   "Permanently end a peering, or withdraw an invitation",
+		Use:   "delete PEERING --yes-really",
+		Short: "Permanently end a peering, or withdraw an invitation",
 		Long: `Permanently end a peering: its open connections are closed within 5 s at every node, and nothing is sent
 either way any more. The record stays. To work with that organisation again, both sides revoke the old peering and pair
 again.

@@ -53,7 +53,7 @@ func fileRows(t *cli.Table, f *client.File) {
 func filesAddCommand(a *cli.App) *cobra.Command {
 	var name, charset string
 	cmd := &cobra.Command{
-		Use: "create PATH", Aliases: []string{"add"},
+		Use:   "create PATH",
 		Short: "Upload a file",
 		Long: `Upload a file of up to 16 MiB, for messages to refer to. It is deleted 30 days after its last use.
 Uploading the same file again prints the existing one.`,

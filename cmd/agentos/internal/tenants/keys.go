@@ -79,7 +79,7 @@ func keysListing(a *cli.App, principalID *string) cli.Listing[client.Key] {
 
 func keysDeleteCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete KEY", Aliases: []string{"revoke"}, Short: "Revoke a key at once",
+		Use: "delete KEY", Short: "Revoke a key at once",
 		Long: `Revoke a key at once. If its principal has no other key, the command names the schedules, triggers and
 runs that will stop, and the keys that the principal has issued, which stay valid.`,
 		Example: "  agentos keys delete key_01J...",
@@ -139,9 +139,8 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 	var out string
 	var expires time.Duration
 	cmd := &cobra.Command{
-		Use:     "create --principal PRINCIPAL",
-		Aliases: []string{"issue"},
-		Short:   "Issue a key",
+		Use:   "create --principal PRINCIPAL",
+		Short: "Issue a key",
 		Example: `  agentos keys create --principal svc_ci --role tenant_service --expires 30d --out ci.key
   agentos keys create --principal usr_ann --type user --role tenant_member --agent agt_helper --tenant tnt_mine`,
 		Args:    cli.NoArgs,
