@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"time"
-
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // OpenCall is a tool call whose outcome comes from outside: somebody approves it or answers, or a time comes.
@@ -104,27 +102,5 @@ func (c *Client) Calls(f CallFilter) *List[OpenCall] {
 
 // ResolveCall gives a call its outcome. Giving the same one again is harmless.
 func (c *Client) ResolveCall(ctx context.Context, runID, callID string, r Resolve) (*OpenCall, error) {
-	if r.Decision == "approve" && len(r.Input) > 0 {
-		if err := c.checkEditable(ctx, runID, callID); err != nil {
-			return nil, err
-		}
-	}
 	return change[OpenCall](ctx, c, http.MethodPost, "call", "/v1/runs/{run_id}/calls/{tool_call_id}:resolve", map[string]any{"resolve": r}, runID, callID)
-}
-
-// checkEditable refuses an edit of a waiting call that isn't listed as editable. A node of an earlier
-// release would ignore the edit and approve the original input.
-func (c *Client) checkEditable(ctx context.Context, runID, callID string) error {
-	for call, err := range c.Calls(CallFilter{Needs: "approval", RunID: runID}).All(ctx) {
-		if err != nil {
-			return err
-		}
-		if call.ID == callID && !call.Editable {
-			return fault.New(fault.UnsupportedCapability,
-				"Cannot edit the tool call's input: a cluster that handles this run needs a newer AgentOS version; approve the "+
-					"tool call unchanged, or deny it.").
-				With("missing", []string{"edited_approvals"})
-		}
-	}
-	return nil
 }

@@ -21,14 +21,13 @@ type Cluster struct {
 	CanSign      bool     `json:"can_sign"` // the node can sign certificates for nodes that join
 	Members      []Member `json:"members"`
 	Warnings     []string `json:"warnings"`
-	Upgrade      *Upgrade `json:"upgrade"` // nil if the node's release doesn't say
-	// Organization is "" if the node's release doesn't say.
-	Organization string `json:"organization,omitempty"`
+	Upgrade      *Upgrade `json:"upgrade"`
+	Organization string   `json:"organization,omitempty"`
 	// ReportedLeader is the leader that other members follow while the node that answered follows none.
 	ReportedLeader string `json:"reported_leader,omitempty"`
 	// RunStorage is nil if the node doesn't know it.
 	RunStorage *RunStorage `json:"run_storage"`
-	CA         *ClusterCA  `json:"ca"` // nil if the node's release doesn't say
+	CA         *ClusterCA  `json:"ca"`
 	// Drill is nil unless the cluster is one.
 	Drill *Drill `json:"drill,omitempty"`
 	// PostgresCopy is nil without a database.

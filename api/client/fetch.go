@@ -44,7 +44,7 @@ type Fetched struct {
 	Canceled []string `json:"canceled"`
 	// Ended has those among Fetch.Sessions that have ended.
 	Ended []string `json:"ended,omitempty"`
-	// Tools are those with this queue, if Fetch.ListTools is set. Nodes of earlier releases omit them.
+	// Tools are those with this queue, if Fetch.ListTools is set.
 	Tools []QueueTool `json:"tools,omitempty"`
 }
 

@@ -47,7 +47,7 @@ type Introduction struct {
 }
 
 // PeeringRequest is another organisation's request to pair. Page.Beside of Peerings returns the open
-// ones as "requests"; earlier releases lack that member.
+// ones as "requests".
 type PeeringRequest struct {
 	PeeringID    string    `json:"peering_id"`
 	Organization string    `json:"organization"`

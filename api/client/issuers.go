@@ -127,7 +127,7 @@ type Identity struct {
 	ExpiresAt *time.Time `json:"expires_at"` // nil if the credential doesn't expire
 	// Budgets are those of the principal, also as a user.
 	Budgets []BudgetCounter `json:"budgets,omitempty"`
-	// Organization is that of the cluster; "" from a node of an earlier release.
+	// Organization is that of the cluster.
 	Organization string `json:"organization,omitempty"`
 }
 

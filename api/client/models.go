@@ -305,7 +305,7 @@ type Usage struct {
 	} `json:"rows"`
 	Budgets []Budget `json:"budgets"`
 	Sales   []Sale   `json:"sales"`
-	// FirstDay and LastDay are the UTC days that the report covers; "" from earlier releases.
+	// FirstDay and LastDay are the UTC days that the report covers.
 	FirstDay string `json:"first_day,omitempty"`
 	LastDay  string `json:"last_day,omitempty"`
 }

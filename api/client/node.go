@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -163,9 +162,6 @@ func (c *Client) UsageCSV(ctx context.Context, u UsageQuery) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !strings.HasPrefix(a.Header.Get("Content-Type"), "text/csv") {
-		return nil, errors.New("this node's version does not support CSV usage reports; upgrade the node, or request JSON")
-	}
 	return a.Body, nil
 }
 
@@ -221,7 +217,7 @@ type AuditFilter struct {
 	From, To time.Time // From ≤ time < To
 	// Newest lists the newest records first.
 	Newest bool
-	// PrincipalID is who has acted. Earlier releases ignore it.
+	// PrincipalID is who has acted.
 	PrincipalID string
 }
 
@@ -238,7 +234,7 @@ func (c *Client) GetAuditRetention(ctx context.Context, tenantID string) (*Audit
 	return get[AuditRetention](ctx, c, "audit_retention", "/v1/admin/audit/retention"+chainQuery(tenantID))
 }
 
-// PutAuditRetention changes that. It requires a platform admin. Once records were deleted, verifiers of earlier releases call the chain broken.
+// PutAuditRetention changes that. It requires a platform admin.
 func (c *Client) PutAuditRetention(ctx context.Context, tenantID string, r AuditRetention) (*AuditRetention, error) {
 	return change[AuditRetention](ctx, c, http.MethodPut, "audit_retention", "/v1/admin/audit/retention"+chainQuery(tenantID), map[string]any{"audit_retention": r})
 }

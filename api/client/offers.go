@@ -135,7 +135,7 @@ type CustomerAccess struct {
 	MCPURL    string `json:"mcp_url"`
 	A2AURL    string `json:"a2a_url"`
 	// A2AWholeURL is like A2AURL, but its streams have each answer in one piece, which agent
-	// frameworks need. Earlier releases leave it empty.
+	// frameworks need.
 	A2AWholeURL string `json:"a2a_whole_url,omitempty"`
 }
 
@@ -169,7 +169,7 @@ func (c *Client) OffersWithHealth(buyer string) *List[Offer] {
 }
 
 // OffersTo is Offers for one buyer: an organisation, prg_local/TENANT, or prg_local for all tenants of
-// the cluster. Earlier releases ignore the buyer.
+// the cluster.
 func (c *Client) OffersTo(buyer string) *List[Offer] {
 	list := c.Offers()
 	list.query = url.Values{"buyer": {buyer}}
@@ -246,8 +246,7 @@ func (c *Client) Catalog() *List[CatalogEntry] {
 	return &List[CatalogEntry]{c: c, path: "/v1/federation/catalog", plural: "entries"}
 }
 
-// CatalogOf is like Catalog, for the offers of one agent; "" stands for all. A node of an earlier release
-// lists all offers in any case.
+// CatalogOf is like Catalog, for the offers of one agent; "" stands for all.
 func (c *Client) CatalogOf(agentID string) *List[CatalogEntry] {
 	list := c.Catalog()
 	list.query = url.Values{}

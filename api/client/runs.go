@@ -385,12 +385,12 @@ type RunFilter struct {
 	From, To    time.Time // From ≤ Run.CreatedAt < To
 	// FailedCalls selects the runs with a tool call that has failed, timed out or been denied.
 	FailedCalls bool
-	// ForwardedFrom selects the runs that this organisation has forwarded here. Earlier releases ignore it.
+	// ForwardedFrom selects the runs that this organisation has forwarded here.
 	ForwardedFrom string
 	// Search selects the runs with all of its words, and Partner those of a buyer or at a seller. With
-	// either, a page may be empty although more follow. Earlier releases ignore both.
+	// either, a page may be empty although more follow.
 	Search, Partner string
-	// PrincipalID selects the runs that this principal has created. Earlier releases ignore it.
+	// PrincipalID selects the runs that this principal has created.
 	PrincipalID string
 }
 

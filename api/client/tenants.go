@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"time"
-
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // Tenant is the unit of isolation. A nil list adds no restriction; an empty one allows nothing.
@@ -205,12 +203,7 @@ func (c *Client) EraseTenant(ctx context.Context, tenantID string) (*TenantDelet
 	}
 	r.Query = url.Values{"erase": {"true"}}
 
-	d, err := request[TenantDeletion](ctx, c, r, "tenant_deletion")
-	if err == nil && !d.Erase {
-		return nil, fault.New(fault.UnsupportedCapability,
-			"The tenant is being deleted, but not erased; you must upgrade the node, and repeat the request.")
-	}
-	return d, err
+	return request[TenantDeletion](ctx, c, r, "tenant_deletion")
 }
 
 // ExportTenant writes what a tenant has to w, one JSON object a line. The only member of each says what it is, such as tenant, run, memory or
@@ -294,8 +287,7 @@ func (c *Client) Keys(tenantID string) *List[Key] {
 	return &List[Key]{c: c, path: path, plural: "keys", err: err}
 }
 
-// KeysOf lists the keys of a tenant that a principal owns, has issued or has rotated. For "", and at
-// nodes of earlier releases, it lists all.
+// KeysOf lists the keys of a tenant that a principal owns, has issued or has rotated. For "", it lists all.
 func (c *Client) KeysOf(tenantID, principalID string) *List[Key] {
 	list := c.Keys(tenantID)
 	list.query = url.Values{}

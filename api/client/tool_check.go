@@ -45,8 +45,7 @@ func (c *Client) CheckTool(ctx context.Context, toolID string) (*ToolCheck, erro
 
 // ToolCheckOptions are the options of a check.
 type ToolCheckOptions struct {
-	// Message is sent after the check's own messages, for example to cause a tool call. A node of an
-	// earlier release ignores it, so that no step has it.
+	// Message is sent after the check's own messages, for example to cause a tool call.
 	Message string `json:"message,omitempty"`
 }
 

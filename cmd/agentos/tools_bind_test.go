@@ -61,8 +61,8 @@ func (d trial) boundWorkers(t *testing.T) {
 	}
 }
 
-// A node of an earlier release doesn't describe a queue's tools. Its workers start, with a warning.
-func TestToolsServe_bindOnEarlierNode(t *testing.T) {
+// A worker whose queue has no tool yet starts, with a warning.
+func TestToolsServe_bindWithoutTool(t *testing.T) {
 	node := map[string]string{
 		"GET /v1/tools/tool.stock": `{"error":{"code":"forbidden","message":"No."}}`,
 		"POST /v1/tools:fetch":     `{"calls":[],"canceled":[]}`,

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A node of an earlier release ignores an option of the tool. The put of the agent, which follows and may
+// The node ignores an option of the tool. The put of the agent, which follows and may
 // fail, must not hide that.
 func TestWarnings_EveryWrite(t *testing.T) {
 	for _, agentStatus := range []int{http.StatusCreated, http.StatusConflict} {

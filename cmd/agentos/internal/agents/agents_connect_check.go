@@ -13,7 +13,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // checkedConnection is the JSON output of "agents connect --check".
@@ -43,20 +42,9 @@ func (n connection) check(a *cli.App, cmd *cobra.Command, c *cli.Conn, message s
 	a.Say("checking %s with %s", n.agentID, messages)
 
 	result.Check, err = c.CheckToolWith(cmd.Context(), n.tool.ID, client.ToolCheckOptions{Message: message})
-	if fault.Is(err, fault.NotFound) { // the tool has just been stored
-		return fault.New(fault.UnsupportedCapability,
-			"The agent was connected, but --check was ignored because the node's AgentOS version doesn't support it; upgrade the node.")
-	} else if err != nil {
+	if err != nil {
 		a.Say("%s is connected, but was not checked", n.agentID)
 		return err
-	}
-
-	sent := slices.ContainsFunc(result.Check.Steps, func(s client.ToolCheckStep) bool { return s.Message == message })
-	if message != "" && !sent {
-		result.Check.Findings = append(result.Check.Findings, client.ToolCheckFinding{
-			Message: "Your own message was not sent, because the node's AgentOS version doesn't support that; upgrade the node.",
-			Warning: true,
-		})
 	}
 
 	result.Check.Description = n.description // the agent may have its own

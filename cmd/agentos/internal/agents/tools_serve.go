@@ -248,7 +248,7 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 		}
 		sayIgnored(a, there, &t)
 	case fault.Is(err, fault.NotFound):
-		there, err = c.PutTool(ctx, f.tool, t)
+		_, err = c.PutTool(ctx, f.tool, t)
 		if err == nil {
 			a.Say("defined %s", f.tool)
 		}
@@ -256,7 +256,7 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 	if err != nil && !fault.Is(err, fault.Forbidden) {
 		return err
 	}
-	if err := checkCallerFlags(ctx, a, c, f, there); err != nil {
+	if err := checkCallerFlags(ctx, a, c, f); err != nil {
 		return err
 	}
 	if err != nil { // a key of a worker, which only makes calls

@@ -15,17 +15,14 @@ import (
 )
 
 // checkCallerFlags refuses to serve a tool that lacks what --bind and --send-caller ask for: the
-// program would trust arguments that a model has chosen. defined is nil if the key can't read the tool.
-func checkCallerFlags(ctx context.Context, a *cli.App, c *client.Client, f *serveFlags, defined *client.Tool) error {
+// program would trust arguments that a model has chosen.
+func checkCallerFlags(ctx context.Context, a *cli.App, c *client.Client, f *serveFlags) error {
 	if len(f.bind) == 0 && !f.sendCaller {
 		return nil
 	}
 	tools, err := queueTools(ctx, c, f.queue)
 	if err != nil {
 		return err
-	}
-	if len(tools) == 0 && defined != nil { // a node of an earlier release
-		tools = []client.QueueTool{{ID: defined.ID, SendCaller: defined.SendCaller, Bind: defined.Bind}}
 	}
 	if len(tools) == 0 {
 		a.Say("warning: no tool found for queue %s, so --bind and --send-caller can't be checked; they take effect only if "+

@@ -2,9 +2,7 @@ package apply
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/nexixai/agentos/api/client"
@@ -239,16 +237,17 @@ func (im *Import) Write(ctx context.Context, noun string, done func(*Definition)
 		}
 
 		done(d)
-		if err := errors.Join(err, im.checkStored(ctx, d)); err != nil {
+		d.noteStored()
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkStored makes sure that a new schedule is paused, and warns if the node has stored something else
-// than was exported, as it does for a key with a data class.
-func (im *Import) checkStored(ctx context.Context, d *Definition) error {
+// noteStored warns if the node has stored something else than was exported, as it does for a key with a
+// data class.
+func (d *Definition) noteStored() {
 	var stored members
 	if m := parseMembers(d.step.answer).find(d.Noun); m != nil {
 		stored = parseMembers(m.value)
@@ -258,22 +257,6 @@ func (im *Import) checkStored(ctx context.Context, d *Definition) error {
 		d.step.note("The stored " + member + " differs from the export's.")
 	}
 	d.noteServerChanges(stored)
-
-	if !d.object.paused || stored.text("status") == statusPaused {
-		return nil
-	}
-
-	// A node of an earlier release ignores the parameter. The schedule is paused even after an interrupt.
-	ctx = context.WithoutCancel(ctx)
-	err := im.s.c.Persist(ctx, func() error {
-		_, err := im.s.c.Do(ctx, client.Request{Method: http.MethodPost, Path: d.object.path() + ":pause"})
-		return err
-	})
-	if err != nil {
-		return cli.WithHint(im.s.a.Annotate(d.object.name.String()+" is active, and pausing it failed", err),
-			"agentos schedules pause "+d.ID)
-	}
-	return nil
 }
 
 // PrintWarnings prints what the node has said about the definitions.

@@ -167,8 +167,6 @@ func (s *session) planObject(ctx context.Context, o *object, first planned) (*st
 	case released && first.ReplacedTool == "":
 		first.ReplacedTool = holder
 		return s.planObject(ctx, o, first)
-	case fault.Is(err, fault.MethodNotAllowed):
-		return nil, cli.Fail(cli.ExitConflict, errors.New("the node's AgentOS version is too old to support apply and diff"), "upgrade the cluster first")
 	case fault.Is(err, fault.NotFound) && fieldOf(err) != "": // a reference to something that is nowhere
 		return nil, cli.UsageError("%s", s.about(o, err))
 	case err != nil:

@@ -89,10 +89,9 @@ func ResolveAgent(ctx context.Context, c *client.Client, name AgentName) (AgentN
 	if err != nil {
 		return AgentName{}, err
 	}
-	own := organizationOf(ctx, c, me)
 
 	// This organisation's name doesn't tell a seller among its tenants from the buyer's own agent.
-	foreign := own != "" && own != name.Organization
+	foreign := me.Organization != "" && me.Organization != name.Organization
 	if foreign && slices.Contains(me.Auth.Scopes, "runs:forward") {
 		return name, nil
 	}

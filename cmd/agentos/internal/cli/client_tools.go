@@ -1,14 +1,8 @@
 package cli
 
-import "errors"
-
 // NoClientToolsUsage describes the flag --no-client-tools of the commands that write routes.
 const NoClientToolsUsage = "don't let peers see or call the tools that a chat client sends; " +
 	"an existing route keeps its setting when left out"
-
-// ErrClientToolsSent reports that a node has ignored that flag.
-var ErrClientToolsSent = errors.New("the route was saved, but --no-client-tools was ignored because the node's " +
-	"AgentOS version doesn't support it")
 
 // FormatClientTools says whether a route's partners can call a client's tools.
 func FormatClientTools(withheld bool) string {

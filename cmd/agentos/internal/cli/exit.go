@@ -299,7 +299,7 @@ func judge(err error) (code int, hint string) {
 func judgeFault(e *fault.Error) (code int, hint string) {
 	switch {
 	case e.Details["listener"] == "admin":
-		port, _ := e.Details["port"].(string) // earlier releases don't say
+		port, _ := e.Details["port"].(string)
 		return ExitNotFound, "use the admin listener, https://127.0.0.1:" + Escape(cmp.Or(port, "ADMIN_PORT")) +
 			" on the node's machine or through an SSH tunnel: pass it as --api-url, or as a context's --admin-url"
 	case e.Details["listener"] == "api":

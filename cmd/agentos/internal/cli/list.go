@@ -55,7 +55,7 @@ type Listing[T any] struct {
 	Keep func(*T) bool
 	// Members receives the other members of the response by name; the values are pointers.
 	Members map[string]any
-	// OptionalMembers is like Members, for members that earlier releases lack.
+	// OptionalMembers is like Members, for members that a response may lack.
 	OptionalMembers map[string]any
 	// Amend, if set, changes the items before they are printed as a table.
 	Amend func([]T) []T

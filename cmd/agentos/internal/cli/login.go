@@ -248,25 +248,11 @@ func (a *App) whoami(cmd *cobra.Command) error {
 		}
 
 		return a.PrintResponse(c, func(t *Table) {
-			t.Row("organisation", organizationOf(cmd.Context(), c.Concurrent(nil), me))
+			t.Row("organisation", me.Organization)
 			t.Row("node", strings.TrimSuffix(c.answer.URL, "/v1/whoami"))
 			identityRows(t, me)
 		})
 	})
-}
-
-// organizationOf returns the organisation in which me is signed in. Nodes of earlier releases tell it
-// only to keys with the scope peers:read; for others, it returns "".
-func organizationOf(ctx context.Context, c *client.Client, me *client.Identity) string {
-	if me.Organization != "" {
-		return me.Organization
-	}
-
-	info, err := c.PeerInfo(ctx)
-	if err != nil {
-		return ""
-	}
-	return info.Organization
 }
 
 func identityRows(t *Table, i *client.Identity) {

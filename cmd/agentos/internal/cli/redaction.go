@@ -1,14 +1,8 @@
 package cli
 
-import "errors"
-
 // RestoreValuesUsage describes the flag --restore-values of the commands that write routes.
 const RestoreValuesUsage = "send placeholders for redacted values, and put the values back into the peer's answers; " +
 	"an existing route keeps its setting when left out"
-
-// ErrValuesNotRestored reports that a node has ignored that flag.
-var ErrValuesNotRestored = errors.New("the route was saved, but --restore-values was ignored because the node's " +
-	"AgentOS version doesn't support it")
 
 // RedactionHelp says what the built-in rulesets remove, for the help of commands that choose one.
 const RedactionHelp = `The ruleset pol_default removes e-mail addresses, phone numbers, card numbers, IBANs, US social security numbers, IP

@@ -71,8 +71,5 @@ func (w *pairing) createOffer(ctx context.Context) (outcome string, err error) {
 	if err == nil {
 		return "created", nil
 	}
-	if fault.Is(err, fault.NotFound) { // the node is of a release without offers
-		err = nil
-	}
 	return outdated, errors.Join(err, c.DeleteAgent(ctx, translatorID)) // the grant would give it away
 }

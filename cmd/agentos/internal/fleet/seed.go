@@ -190,8 +190,7 @@ func (f *Fleet) hasEditor(org planOrg) bool {
 		slices.ContainsFunc(f.plan.Organizations, func(o planOrg) bool { return o.Organization == summarizerOrg })
 }
 
-// createTool creates the editor's tool, and allows the tenant to use it. A node of an earlier release doesn't know such tools; then it is left to
-// the next up.
+// createTool creates the editor's tool, and allows the tenant to use it.
 func createTool(ctx context.Context, admin, c *client.Client) (made bool, err error) {
 	if _, err = c.GetTool(ctx, summarizeID); !fault.Is(err, fault.NotFound) {
 		return false, err
@@ -199,9 +198,6 @@ func createTool(ctx context.Context, admin, c *client.Client) (made bool, err er
 	_, err = c.PutTool(ctx, summarizeID, client.Tool{
 		Kind: "agent", Description: "Summarises a text in one short paragraph.", Config: json.RawMessage(`{"agent_id":"` + summarizerID + `"}`),
 	})
-	if fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.UnsupportedCapability) {
-		return false, nil
-	}
 	if err != nil {
 		return false, err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/machine"
 	"github.com/nexixai/agentos/cmd/agentos/internal/production"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/setup"
 )
@@ -199,9 +198,6 @@ func (s *session) handOver(
 		}
 		return json.Unmarshal(answer.Body, &response)
 	})
-	if fault.Is(err, fault.NotFound) {
-		err = conflict("restart the node, so that it runs the installed release", "the running node is too old to issue set-up tokens")
-	}
 	return response, err
 }
 

@@ -3,7 +3,6 @@ package models
 import (
 	"context"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -138,8 +137,6 @@ func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, b clie
 	switch {
 	case err != nil:
 		return err
-	case b.Exclusive != nil && *b.Exclusive && !got.Exclusive:
-		return errors.New("the backend was saved, but --exclusive was ignored because the node's AgentOS version doesn't support it")
 	case len(got.OtherTenants) > 0:
 		a.Say("other tenants can also use this backend: %s; to restrict it, use --tenant with --exclusive",
 			cli.Escape(fault.Enumerate(got.OtherTenants)))

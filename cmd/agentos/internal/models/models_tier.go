@@ -2,7 +2,6 @@ package models
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -112,8 +111,6 @@ func setTier(ctx context.Context, a *cli.App, c *cli.Conn, tier, models string, 
 	all := client.Tier{Models: t.Models}
 	if t.Canary != nil {
 		all.Models = append(slices.Clip(t.Models), t.Canary.Model)
-	} else if with != nil {
-		return errors.New("the tier was saved, but --canary was ignored because the node's AgentOS version doesn't support it")
 	}
 	aside := c.Concurrent(new(client.Answer)) // leaves the response that is printed
 	warnOfTier(ctx, a, aside, &all)

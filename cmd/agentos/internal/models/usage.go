@@ -73,10 +73,7 @@ rows for a spreadsheet. Usage is recorded by UTC day, so a report always covers 
 
 // usagePeriod names the days of a report, which can be more than the flags have asked for.
 func usagePeriod(u *client.Usage) string {
-	switch {
-	case u.FirstDay == "": // a node of an earlier release
-		return fmt.Sprintf("This usage covers the whole UTC %ss from %s to %s.", u.Window, cli.Cell(u.From), cli.Cell(u.To))
-	case u.FirstDay == u.LastDay:
+	if u.FirstDay == u.LastDay {
 		return "This usage covers the whole day " + u.FirstDay + " (UTC)."
 	}
 	return "This usage covers the whole days from " + u.FirstDay + " to " + u.LastDay + " (UTC)."

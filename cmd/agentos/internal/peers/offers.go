@@ -82,20 +82,10 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 				}
 
 				switch {
-				case err == nil && cli.IgnoredOnFailure(u.OnFailure, &used.Route):
-					err = cli.ErrNoFailover
-				case err == nil && u.RequireReceipts && !used.Route.RequireReceipts:
-					err = cli.ErrNoRequiredReceipts
-				case err == nil && u.NoClientTools && !used.Route.NoClientTools:
-					err = cli.ErrClientToolsSent
-				case err == nil && u.RestoreValues && !used.Route.RestoreValues:
-					err = cli.ErrValuesNotRestored
 				case err != nil || used.Route.MaxClassFor(used.Entry.Organization) != "":
 				case slices.ContainsFunc(used.Route.Targets, func(t client.RouteTarget) bool {
 					return t.SellerTenantID != "" && t.Organization == used.Entry.Organization
 				}): // the data stays in this cluster
-				case u.MaxDataClassification != "":
-					err = cli.ErrNoMaxClass
 				default:
 					a.Say("warning: %s can receive data of any class; use --max-class internal to keep confidential runs in your organisation",
 						cli.Escape(organization))

@@ -63,21 +63,6 @@ organisation's name, --to offers to an existing tenant of this cluster.`,
 				if err != nil {
 					return hintAtMissing(err, f.offer.TenantID)
 				}
-				if f.offer.EndSharing && o.ShareMemory {
-					return errIgnored("--share-memory=false")
-				}
-				if f.fixedSchema && !o.FixedSchema {
-					return errIgnored("--fixed-schema")
-				}
-				if f.followRetention && !o.FollowRetention {
-					return errIgnored("--follow-retention")
-				}
-				if f.stream && !o.Stream {
-					return errIgnored("--stream")
-				}
-				if f.pseudonymous && !o.Pseudonymous {
-					return errIgnored("--pseudonymous")
-				}
 				if f.offer.PartnerTenantID == "" {
 					a.Say("warning: only the tenant %s of %s sees this offer; if the buyer's tenant has another id, "+
 						"use --to %[2]s/TENANT", cli.Escape(o.PartnerTenantID), cli.Escape(f.offer.Organization))
@@ -181,12 +166,6 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 		o.Budget, o.MaxRunCostUSD = g.Quotas.Budget, g.Quotas.MaxRunCostUSD
 	}
 	return err
-}
-
-// errIgnored returns the error for a restriction that a node of an earlier release has ignored.
-func errIgnored(flag string) error {
-	return fault.New(fault.UnsupportedCapability,
-		"The offer was saved, but %s was ignored because the node's AgentOS version doesn't support it; upgrade the node.", flag)
 }
 
 // hintAtMissing adds the list to look at to an error that says what a new offer names and doesn't exist.

@@ -39,20 +39,13 @@ func (f *offerFlags) putForCustomer(ctx context.Context, a *cli.App, c *cli.Conn
 		a.Say("the customer keeps its keys; to add one: agentos keys create --tenant %s --role tenant_customer --principal NAME",
 			cli.Escape(access.TenantID))
 	}
-	if f.followRetention && !o.FollowRetention { // a new key is still shown
-		unsaved = errors.Join(unsaved, errIgnored("--follow-retention"))
-	}
 	result := struct {
 		Offer    *client.Offer          `json:"offer"`
 		Customer *client.CustomerAccess `json:"customer"`
 	}{o, access}
 	limits := offerLimits(ctx, a, c, o)
 
-	var ignored error // a new key must be printed all the same
-	if f.pseudonymous && !o.Pseudonymous {
-		ignored = errIgnored("--pseudonymous")
-	}
-	return errors.Join(unsaved, ignored, a.PrintResult(result, func(t *cli.Table) {
+	return errors.Join(unsaved, a.PrintResult(result, func(t *cli.Table) {
 		offerRows(t, o)
 		limitRows(t, limits)
 		t.Row("key", cmp.Or(shown, "unchanged"))

@@ -72,8 +72,8 @@ func catalogOffers(a *cli.App, agent cli.AgentName) cli.Listing[client.CatalogEn
 		return list
 	}
 
-	list.Keep = func(e *client.CatalogEntry) bool { // a node of an earlier release lists all agents
-		return e.AgentID == agent.ID && cmp.Or(agent.Organization, e.Organization) == e.Organization
+	list.Keep = func(e *client.CatalogEntry) bool {
+		return cmp.Or(agent.Organization, e.Organization) == e.Organization
 	}
 	list.Amend = func(entries []client.CatalogEntry) []client.CatalogEntry {
 		slices.SortStableFunc(entries, peerstate.CompareOffers)

@@ -160,9 +160,7 @@ func (ch grantChange) addCommand(p *client.Peering, n int) string {
 // peeringOffers returns this cluster's offers to the partner of p. It leaves c's last response as it is.
 func peeringOffers(ctx context.Context, c *cli.Conn, p *client.Peering) (offers []client.Offer, err error) {
 	for o, err := range c.BaseClient().Offers().All(ctx) {
-		if fault.Is(err, fault.NotFound) { // the node's release has no offers
-			return nil, nil
-		} else if err != nil {
+		if err != nil {
 			return nil, err
 		}
 		if o.PeeringID == p.ID {

@@ -19,15 +19,14 @@ type routedRuns struct {
 }
 
 // loadRuns reads the figures of the caller's runs at the peer, those with a fault first. The report
-// does without them if the key or the node's release has none.
+// does without them if the key can't read them.
 func (r *peerReport) loadRuns(ctx context.Context) {
 	if r.peer.Source == "member" {
 		return
 	}
 
 	stats, err := r.conn.RouteStats(ctx, "")
-	absent := fault.Is(err, fault.NotFound) || fault.Is(err, fault.Forbidden)
-	if err != nil && !absent {
+	if err != nil && !fault.Is(err, fault.Forbidden) {
 		r.app.Say("warning: failed to read the results of your runs: %s", cli.Escape(fault.Of(err).Message))
 	}
 

@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,29 +149,6 @@ func targetFlags(flag string, values []string) (list []client.RouteTarget, err e
 		list = append(list, target)
 	}
 	return list, nil
-}
-
-// checkStored returns an error if a node of an earlier release has dropped a setting of the route that was asked for.
-func (f *routeFlags) checkStored(asked, stored *client.Route) error {
-	unlimited := func(t client.RouteTarget) bool { return !t.Local && t.MaxDataClassification == "" }
-	splits := asked.Sticky != "" && asked.Sticky != "principal"
-	slow := asked.SlowAfterMS != nil && *asked.SlowAfterMS > 0
-
-	switch {
-	case f.maxClass != "" && slices.ContainsFunc(stored.Targets, unlimited):
-		return cli.ErrNoMaxClass
-	case asked.RequireReceipts && !stored.RequireReceipts:
-		return cli.ErrNoRequiredReceipts
-	case asked.NoClientTools && !stored.NoClientTools:
-		return cli.ErrClientToolsSent
-	case asked.RestoreValues && !stored.RestoreValues:
-		return cli.ErrValuesNotRestored
-	case asked.AdoptTimeout && !stored.AdoptTimeout:
-		return errors.New("the route was saved, but --adopt-timeout was ignored; upgrade the node, and retry")
-	case cli.IgnoredOnFailure(asked.OnFailure, stored), splits && stored.Sticky == "", slow && stored.SlowAfterMS == nil:
-		return cli.ErrNoFailover
-	}
-	return nil
 }
 
 // advise says what to consider after a route was stored. former is nil if the route is new.

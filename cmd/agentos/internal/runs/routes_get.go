@@ -38,7 +38,6 @@ Programs get the figures from GET /v1/route-stats.`,
 
 			stats, err := c.RouteStats(cmd.Context(), route.ID)
 			switch {
-			case fault.Is(err, fault.NotFound): // the node has an earlier release
 			case fault.Is(err, fault.Forbidden):
 				a.Say("note: the states and results of the targets require the scope runs:read")
 			case err != nil:

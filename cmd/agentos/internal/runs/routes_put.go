@@ -58,9 +58,6 @@ and a conversation stays with its target.`,
 				if former != nil && routeedit.Weakened(former, put) {
 					defer sayRestoring(a, former, put)
 				}
-				if err := f.checkStored(&v, put); err != nil {
-					return err
-				}
 
 				if err := a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) }); err != nil {
 					return err

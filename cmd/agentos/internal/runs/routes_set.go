@@ -120,9 +120,6 @@ func setRoute(ctx context.Context, a *cli.App, c *cli.Conn, routeID string, chan
 	if routeedit.LostPeer(former, put) {
 		defer sayRestoring(a, former, put)
 	}
-	if err := f.checkStored(edited, put); err != nil {
-		return err
-	}
 
 	if err := a.PrintResponse(c, func(t *cli.Table) { changeRows(t, former, put) }); err != nil {
 		return err

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -309,9 +308,6 @@ func runsListCommand(a *cli.App) *cobra.Command {
 	var labels []string
 	var since, until, agent string
 	var name cli.AgentName
-	warnOfOldNode := sync.OnceFunc(func() {
-		a.Say("warning: this node runs an earlier release, which can't filter runs by principal")
-	})
 
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
@@ -321,21 +317,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 		},
 		Hidden: "replays and the test runs of up and validate",
 		Keep: func(r *client.Run) bool {
-			if name.Organization != "" && r.Placement.Organization != name.Organization {
-				return false
-			}
-
-			if f.PrincipalID != "" && r.PrincipalID != f.PrincipalID {
-				warnOfOldNode()
-				return false
-			}
-
-			// Nodes of earlier releases ignore the filter by buyer.
-			if f.Partner != "" {
-				return r.Buyer == f.Partner
-			}
-			fromCustomer := r.Buyer == id.LocalPeerings+"/"+f.ForwardedFrom
-			return f.ForwardedFrom == "" || r.Placement.ForwardedFrom == f.ForwardedFrom || fromCustomer
+			return name.Organization == "" || r.Placement.Organization == name.Organization
 		},
 		Row: func(t *cli.Table, r client.Run) { // programs rely on these positions, and compare an error's code
 			buyer := r.Placement.ForwardedFrom

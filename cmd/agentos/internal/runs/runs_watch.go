@@ -281,7 +281,7 @@ func detail(kind string, raw json.RawMessage) string {
 		if p.RouteID != "" {
 			text += ", by route " + p.RouteID
 		}
-		if p.RedactedBy != nil { // earlier releases didn't record it
+		if p.RedactedBy != nil { // old events lack it
 			text += ", " + redactionExposure(*p.RedactedBy)
 		}
 		if p.Moved {

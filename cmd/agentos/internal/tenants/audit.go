@@ -48,9 +48,6 @@ func auditListCommand(a *cli.App) *cobra.Command {
 				Role: auditRole(a), Plural: "records", From: func(c *client.Client) *client.List[client.AuditRecord] { return c.Audit(f) },
 				Heads:  []string{"record", "time", "principal", "action", "resource", "outcome", "correlation", "peer", "reason"},
 				Layout: cli.Layout{Optional: []string{"correlation", "peer", "record"}, Below: []string{"resource", "reason"}},
-				Keep: func(r *client.AuditRecord) bool { // nodes of earlier releases ignore the filter
-					return f.PrincipalID == "" || r.Principal == f.PrincipalID
-				},
 				Row: func(t *cli.Table, r client.AuditRecord) {
 					t.Row(r.Sequence, cli.Cell(r.Time), r.Principal, r.Action, r.Resource, r.Outcome, r.CorrelationID, r.Peer, refusal(&r))
 				},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,11 +63,7 @@ func keysCommand(a *cli.App) *cobra.Command {
 func keysListing(a *cli.App, principalID *string) cli.Listing[client.Key] {
 	return cli.Listing[client.Key]{
 		Role: cli.RolePlatformAdmin, Plural: "keys",
-		From: func(c *client.Client) *client.List[client.Key] { return c.KeysOf(keysTenant(a), *principalID) },
-		Keep: func(k *client.Key) bool { // nodes of earlier releases ignore the filter
-			return *principalID == "" || k.PrincipalID == *principalID || k.IssuedBy == *principalID ||
-				slices.Contains(k.RotatedBy, *principalID)
-		},
+		From:   func(c *client.Client) *client.List[client.Key] { return c.KeysOf(keysTenant(a), *principalID) },
 		Heads:  []string{"key", "principal", "roles", "scopes", "created", "expires", "issued by", "rotated by"},
 		Layout: cli.Layout{Optional: []string{"scopes", "created", "expires"}},
 		Row: func(t *cli.Table, k client.Key) {
