@@ -4,10 +4,8 @@
 
 GO      ?= go
 BIN     := bin/agentos
-# Every preview's files and image have this version in their names. The binary and the packages name the release, which
-# cmd/agentos/version.go has. Any other VERSION replaces both.
-PREVIEWS := 1.02.0-dev
-VERSION  ?= $(PREVIEWS)
+# The binary, the packages and the image's tag carry the release's version, which cmd/agentos/version.go has.
+VERSION ?= $(shell sed -n 's/^[[:space:]]*version *= "\(.*\)"$$/\1/p' cmd/agentos/version.go)
 # A source archive has no repository, and may have been unpacked inside another one.
 GIT     := git --git-dir=.git
 SHA     := $(shell $(GIT) rev-parse --short=12 HEAD 2>/dev/null)
@@ -15,7 +13,7 @@ SHA     := $(shell $(GIT) rev-parse --short=12 HEAD 2>/dev/null)
 # have that time.
 STAMP   := $(shell export TZ=UTC; $(GIT) log -1 --format=%cd --date=format-local:%Y-%m-%dT%H:%M:%SZ 2>/dev/null || \
 	date -r go.mod +%Y-%m-%dT%H:%M:%SZ)
-LDFLAGS := -s -w $(addprefix -X main.version=,$(filter-out $(PREVIEWS),$(VERSION))) -X main.gitSHA=$(SHA) -X main.timestamp=$(STAMP)
+LDFLAGS := -s -w -X main.version=$(VERSION) -X main.gitSHA=$(SHA) -X main.timestamp=$(STAMP)
 
 # One set of flags for everything but the race detector, so that no package is compiled twice. The binary and the tests are linked
 # without debug information, so the compiler needn't write any.

@@ -46,7 +46,7 @@ func (r *release) image(stage, arch string) (v1.Image, error) {
 		Config: v1.Config{
 			User: fmt.Sprintf("%d:%[1]d", user), Entrypoint: []string{"/usr/bin/agentos"}, Cmd: []string{"node", "run"}, WorkingDir: "/",
 			Env:    []string{"PATH=/usr/bin", "AGENTOS_DATA_DIR=" + state + "/node"},
-			Labels: map[string]string{"org.opencontainers.image.title": "agentos", "org.opencontainers.image.version": r.name},
+			Labels: map[string]string{"org.opencontainers.image.title": "agentos", "org.opencontainers.image.version": r.version},
 		},
 	})
 	if err != nil {

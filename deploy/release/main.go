@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"debug/buildinfo"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -20,13 +19,9 @@ import (
 // nfpm makes the deb and the rpm. It is run like the other tools of the Makefile, so that its modules aren't the project's.
 const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
 
-// previews is the version in the names of every preview's files and image, on which scripts and manifests rely.
-const previews = "1.02.0-dev"
-
 // release is what all packages of one release share.
 type release struct {
-	version    string // in the names of the files and in the image's tag
-	name       string // the version by which dpkg and rpm order the packages
+	version    string // of the packages, and in the names of the files and the image's tag
 	maintainer string
 	built      time.Time // of the commit
 	program    string    // an agentos that runs on this machine
@@ -60,9 +55,6 @@ func (r *release) make(binaries []string) error {
 	if len(binaries) == 0 {
 		return fmt.Errorf("no binary is given")
 	}
-	if err := r.findName(); err != nil {
-		return err
-	}
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
 		return err
 	}
@@ -85,29 +77,6 @@ func (r *release) make(binaries []string) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(r.dir, "SHA256SUMS"), sums, 0o644)
-}
-
-// findName asks the program which preview it is, unless the release has a version of its own.
-func (r *release) findName() error {
-	if r.version != previews {
-		r.name = r.version
-		return nil
-	}
-
-	out, err := exec.Command(r.program, "version", "--output", "json").Output()
-	if err != nil {
-		return fmt.Errorf("failed to run %s version: %w", r.program, err)
-	}
-
-	var build struct {
-		Version string `json:"version"`
-	}
-	if err := json.Unmarshal(out, &build); err != nil {
-		return fmt.Errorf("failed to decode the version of %s: %w", r.program, err)
-	}
-
-	r.name = build.Version
-	return nil
 }
 
 // pack makes the packages of one binary.
@@ -158,7 +127,7 @@ func (r *release) pack(binary string) error {
 func (r *release) nfpm(format, target, stage, arch string) error {
 	cmd := exec.Command("go", "run", nfpm, "package", "--config", "deploy/package/nfpm.yaml", "--packager", format, "--target", target)
 	cmd.Env = append(
-		os.Environ(), "STAGE="+stage, "ARCH="+arch, "VERSION="+packageVersion(r.name), "MAINTAINER="+r.maintainer,
+		os.Environ(), "STAGE="+stage, "ARCH="+arch, "VERSION="+packageVersion(r.version), "MAINTAINER="+r.maintainer,
 		fmt.Sprintf("SOURCE_DATE_EPOCH=%d", r.built.Unix()),
 	)
 	if out, err := cmd.CombinedOutput(); err != nil {

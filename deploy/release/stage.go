@@ -37,7 +37,7 @@ func (r *release) stage(dir, binary string, info *buildinfo.BuildInfo) error {
 		return err
 	}
 	changelog := fmt.Sprintf("agentos (%s) unstable; urgency=medium\n\n  * All changes are in CHANGELOG.md.\n\n -- %s  %s\n",
-		packageVersion(r.name), r.maintainer, r.built.Format(time.RFC1123Z))
+		packageVersion(r.version), r.maintainer, r.built.Format(time.RFC1123Z))
 	files := map[string][]byte{
 		"agentos":      program,
 		"copyright":    append(licence, "\nThe licences of the modules that the program contains are in THIRD_PARTY_NOTICES.\n"...),

@@ -12,7 +12,7 @@ import (
 )
 
 // TestPackages_upgradePreview checks that apt and rpm take the packages for upgrades of the latest
-// release's, although the files of all previews have the same names.
+// release's.
 //
 // Requirements: O8.
 func TestPackages_upgradePreview(t *testing.T) {
@@ -20,10 +20,10 @@ func TestPackages_upgradePreview(t *testing.T) {
 	harness.Needs(t, "apt-get", "dpkg", "rpm", "useradd", "ldd", "chroot")
 	harness.NeedsRoot(t)
 
-	const previews = "1.02.0-dev"
-	before := deploytest.BuildReleased(t, harness.LatestRelease, t.TempDir(), previews, "deb,rpm")
-	after := deploytest.Build(t, suite.Binary(t), t.TempDir(), previews, "deb,rpm")
+	latest := fmt.Sprintf("1.02.0-preview.%d", len(harness.Releases()))
 	next := fmt.Sprintf("1.02.0-preview.%d", len(harness.Releases())+1)
+	before := deploytest.BuildReleased(t, harness.LatestRelease, t.TempDir(), latest, "deb,rpm")
+	after := deploytest.Build(t, suite.Binary(t), t.TempDir(), next, "deb,rpm")
 
 	wantNext := func(m *machine) {
 		out := harness.Command(m.t, bound, "/", nil, "chroot", m.root, "/usr/bin/agentos", "version")
