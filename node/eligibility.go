@@ -128,7 +128,7 @@ func (n *Node) setup(ctx context.Context) (s eligibility.Setup, err error) {
 }
 
 // sharesSeal reports whether joining nodes get the seal key. The node's own mode doesn't suffice to
-// allow that, because a member of a production cluster may have been started without its settings.
+// allow that, because a node can join a production cluster in another mode.
 func (n *Node) sharesSeal(r storage.Reader) bool {
 	if n.o.Mode == Prod {
 		return false

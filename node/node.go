@@ -170,16 +170,19 @@ func (n *Node) undoStart(ctx context.Context) {
 	_ = n.log.Sync()
 }
 
-// keepMode notes that the node runs in prod, and warns if it did and now doesn't: the mode isn't stored, so a start without its settings would
-// otherwise pass unnoticed. It is no error, because earlier releases start such a node.
+// keepMode records that the node runs in prod, and refuses another mode from then on. No setting is
+// stored, so a start without them would serve production data over plain HTTP.
 func (n *Node) keepMode() error {
 	switch id := &n.dir.id; {
 	case n.o.Mode == Prod && !id.Production:
 		id.Production = true
 		return n.dir.save()
 	case n.o.Mode != Prod && id.Production && id.Drill == nil:
-		n.log.Warn("PRODUCTION NODE IS NOT RUNNING IN MODE PROD; restart it with --mode prod and its cluster's settings",
-			zap.String("mode", string(n.o.Mode)))
+		return &FieldError{
+			Setting: "mode",
+			Reason:  "must be prod, because the data directory belongs to a production node",
+			Hint:    "start the node with its settings, as in --config /etc/agentos/node.yaml",
+		}
 	}
 	return nil
 }

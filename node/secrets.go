@@ -46,15 +46,15 @@ func (s *secretReads) take() []registry.AuditedAction {
 	return slices.Clone(s.reads)
 }
 
-// secretOf returns where a setting's secret comes from, and notes that it is read. A file that everybody can read causes a warning, and in prod
-// an error if its setting says file: or credential:. A plain path was accepted by earlier releases, so nodes that use one still start.
+// secretOf returns where a setting's secret comes from, and notes that it is read. A file that everybody
+// can read is refused in prod, and causes a warning in other modes.
 func (n *Node) secretOf(setting, text string) (secret.Source, error) {
 	source, err := secret.Parse(text)
 	if err != nil {
 		return source, &FieldError{setting, err.Error(), ""}
 	}
 	if why := source.Exposed(); why != nil {
-		if n.o.Mode == Prod && source.Explicit {
+		if n.o.Mode == Prod {
 			return source, &FieldError{setting, why.Error(), ""}
 		}
 		n.log.Warn("secret file has insecure permissions", zap.String("setting", setting), zap.String("reason", why.Error()))

@@ -33,8 +33,6 @@ const (
 
 // Source is where a secret comes from. It contains no secret itself.
 type Source struct {
-	// Explicit says that the source was written with its kind, as in file:PATH.
-	Explicit bool
 	// Path is the file; "" for a command.
 	Path    string
 	command string
@@ -45,9 +43,9 @@ func Parse(text string) (Source, error) {
 	kind, rest, found := strings.Cut(text, ":")
 	switch {
 	case found && kind == "file":
-		return Source{Explicit: true, Path: rest}, nil
+		return Source{Path: rest}, nil
 	case found && kind == "command":
-		return Source{Explicit: true, command: rest}, nil
+		return Source{command: rest}, nil
 	case !found || kind != "credential":
 		return Source{Path: text}, nil
 	case rest == "" || rest != filepath.Base(rest) || rest == "." || rest == "..":
@@ -58,11 +56,11 @@ func Parse(text string) (Source, error) {
 		return Source{}, fmt.Errorf("failed to read the systemd credential %s: the environment variable %s is not set",
 			text, directory)
 	}
-	return Source{Explicit: true, Path: filepath.Join(dir, rest)}, nil
+	return Source{Path: filepath.Join(dir, rest)}, nil
 }
 
 // Command returns the source that is the output of a shell command.
-func Command(command string) Source { return Source{Explicit: true, command: command} }
+func Command(command string) Source { return Source{command: command} }
 
 // String returns a description for logs. It leaves out a command, which may contain a password.
 func (s Source) String() string {

@@ -20,9 +20,9 @@ func (m *machine) launchBare(member *machine, flags string) {
 	m.node = m.launch(command)
 }
 
-// TestMisconfiguredMember restarts a member of a production cluster without its mode. It still admits
-// nodes, but must not send them the seal key. Such a node makes status fail, and its secret is named
-// when it is removed.
+// TestMisconfiguredMember restarts a member of a production cluster without its mode, which it refuses.
+// A member that has never run in prod starts, and admits nodes, but must not send them the seal key. Such
+// a node makes status fail, and its secret is named when it is removed.
 func TestMisconfiguredMember(t *testing.T) {
 	t.Parallel()
 	a, b, byToken, bySecret := newMachine(t, "a"), newMachine(t, "b"), newMachine(t, "c"), newMachine(t, "d")
@@ -31,6 +31,9 @@ func TestMisconfiguredMember(t *testing.T) {
 
 	b.kill()
 	b.run(`sed -i -e '/^mode:/d' -e 's/^seal_key_file:/seal_key_command: cat/' $ETC/node.yaml`)
+	b.want(2, "agentos node run", "must be prod", "--config")
+
+	b.run(`sed -i 's/"production": true/"production": false/' $ETC/data/node.json`)
 	b.start()
 
 	a.await("agentos cluster token create --out " + byToken.home + "/join.token")

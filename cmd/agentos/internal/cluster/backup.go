@@ -157,7 +157,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 }
 
 // startCommand returns the command that starts the node of a data directory. In production it names the mode and the file with the node's
-// settings, without which the node would come up in demo, and the seal key if the flags name it.
+// settings, without which the node refuses to start, and the seal key if the flags name it.
 func startCommand(flags *pflag.FlagSet, dir string) string {
 	command := "agentos node run --data-dir " + cli.ShellQuote(dir)
 	if !node.InProduction(dir) {
