@@ -29,6 +29,7 @@ func globexWith(grants string) map[string]string {
 	other := node("initech", "stk_i1", `"runs_forward"`)
 
 	return map[string]string{
+		"GET /v1/route-stats":                    `{"route_stats":[]}`,
 		"GET /v1/federation/peers/globex":        `{"peer":` + second + `}`,
 		"GET /v1/federation/peers/globex/stk_g1": `{"peer":` + first + `}`,
 		"GET /v1/federation/peers": `{"peers":[` + first + `,` + second + `,` + other + `],"next_cursor":null,

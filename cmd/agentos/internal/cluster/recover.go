@@ -30,7 +30,7 @@ start those nodes on their old data again; they can rejoin with empty data direc
 
 The cluster keeps its id, so the old cluster must be gone. To rehearse while it runs, use --drill on a copy of the
 directory. That directory can never rejoin production. Repeat the command to change what a drill may use.`,
-		Example: "  agentos cluster recover --data-dir data --yes-really && agentos node run --config node.yaml\n" +
+		Example: "  agentos cluster recover --data-dir data --yes-really && agentos node run --data-dir data --config node.yaml\n" +
 			"  agentos cluster recover --data-dir copy --yes-really --drill --allow models",
 		Args:    cli.NoArgs,
 		PreRunE: cli.RequireFlags("data-dir"),
