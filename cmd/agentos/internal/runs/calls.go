@@ -25,7 +25,7 @@ func callsCommand(a *cli.App) *cobra.Command {
 		},
 		Row: func(t *cli.Table, v client.OpenCall) {
 			until := v.Deadline
-			if until == nil { // the node is of an earlier release
+			if until == nil {
 				until = v.Until
 			}
 			soon = soon || v.Until == nil && until != nil && time.Until(*until) < 10*time.Minute

@@ -255,7 +255,7 @@ func readChain(ctx context.Context, c *cli.Conn, chain, ca string) (verdict, err
 		if ca == "" {
 			var present string
 			var former []string
-			_ = page.Beside("ca_fingerprint", &present) // earlier releases have none, and delete no records
+			_ = page.Beside("ca_fingerprint", &present)
 			_ = page.Beside("former_ca_fingerprints", &former)
 			cas = append(fingerprints(present), former...)
 		}
