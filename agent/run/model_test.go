@@ -3,6 +3,7 @@ package run_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,6 +92,10 @@ func (c *chaos) create(r *rapid.T) {
 	got, replayed, _, err := c.world.runs.Create(c.t.Context(), actor(tenantID), agentID, req, meta)
 	former := c.byKey[req.IdempotencyKey]
 	switch {
+	case run.Overloaded(err):
+		if !slices.ContainsFunc(c.runs, func(runID string) bool { return c.hot(r, runID).Place != "" }) {
+			r.Fatal("refused for overload, although no run is queued")
+		}
 	case fault.Is(err, fault.RateLimited):
 		if c.live(r) < slots {
 			r.Fatalf("refused with %d of %d slots taken", c.live(r), slots)

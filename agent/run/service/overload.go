@@ -19,6 +19,8 @@ const (
 	// No run is refused until the backlog's oldest has waited for 1/burstShare of the new run's
 	// timeout. The queue moves slowly while a batch arrives, so an earlier estimate would be too high.
 	burstShare = 16
+	// minBurst is the least such wait. The queue of a moment is no overload, however short a timeout is.
+	minBurst = 250 * time.Millisecond
 	// refusalDelay is how long a refusal is held back. Clients that ignore Retry-After would otherwise
 	// take the processors from the workers.
 	refusalDelay = 500 * time.Millisecond
@@ -57,7 +59,7 @@ func (s *Service) CheckBacklog(
 
 	timeout := time.Duration(options.TimeoutMS) * time.Millisecond
 	excess := outlook.Expected - timeout/waitShare
-	if excess <= 0 || outlook.Waited < timeout/burstShare {
+	if excess <= 0 || outlook.Waited < max(timeout/burstShare, minBurst) {
 		return nil
 	}
 
