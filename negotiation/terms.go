@@ -1,7 +1,6 @@
 package negotiation
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -9,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/money"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // Amount is money in nano-dollars. In JSON it is a number of dollars with at most nine decimals.
@@ -75,7 +75,7 @@ func (t *Terms) UnmarshalJSON(b []byte) error {
 	type plain Terms
 	const absent = -1
 	t.Cap = absent
-	err := json.Unmarshal(b, (*plain)(t))
+	err := strictjson.Unmarshal(b, (*plain)(t))
 	if t.Cap == absent {
 		t.Cap = t.DefaultCap()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/oklog/ulid/v2"
 
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
@@ -222,7 +223,7 @@ func (r *AuditRecord) UnmarshalJSON(b []byte) error {
 		plain
 		Details json.RawMessage `json:"details"`
 	}
-	if err := json.Unmarshal(b, &in); err != nil {
+	if err := strictjson.Unmarshal(b, &in); err != nil {
 		return err
 	}
 	*r = AuditRecord(in.plain)

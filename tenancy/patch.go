@@ -1,6 +1,10 @@
 package tenancy
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"github.com/nexixai/agentos/internal/strictjson"
+)
 
 // Field is an optional member of a request. Set reports whether the member was present, even if it was null.
 type Field[T any] struct {
@@ -14,7 +18,7 @@ func Some[T any](v T) Field[T] { return Field[T]{Set: true, Value: v} }
 // UnmarshalJSON implements json.Unmarshaler.
 func (f *Field[T]) UnmarshalJSON(b []byte) error {
 	var v T
-	if err := json.Unmarshal(b, &v); err != nil {
+	if err := strictjson.Unmarshal(b, &v); err != nil {
 		return err
 	}
 	f.Set, f.Value = true, v

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
@@ -48,7 +49,7 @@ func (t *Tenant) UnmarshalJSON(b []byte) error {
 	type plain Tenant
 	const absent = -1
 	t.Quotas.Storage.MaxFileBytes = new(int64(absent))
-	if err := json.Unmarshal(b, (*plain)(t)); err != nil {
+	if err := strictjson.Unmarshal(b, (*plain)(t)); err != nil {
 		return err
 	}
 	if most := t.Quotas.Storage.MaxFileBytes; most != nil && *most == absent {

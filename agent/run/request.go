@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -66,7 +67,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 			DryRun bool `json:"dry_run"`
 		} `json:"run_options"`
 	}{plain: (*plain)(r)}
-	if err := json.Unmarshal(b, &body); err != nil {
+	if err := strictjson.Unmarshal(b, &body); err != nil {
 		return err
 	}
 	switch {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/dial"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // Defaults of Options.
@@ -218,5 +219,5 @@ func (o Opt[T]) MarshalJSON() ([]byte, error) { return json.Marshal(o.value) }
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *Opt[T]) UnmarshalJSON(b []byte) error {
 	o.sent = true
-	return json.Unmarshal(b, &o.value)
+	return strictjson.Unmarshal(b, &o.value)
 }

@@ -3,6 +3,8 @@ package client
 import (
 	"encoding/json"
 	"maps"
+
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // apart holds the members of quotas whose fields are outside of the objects that have them in JSON.
@@ -25,10 +27,10 @@ func (q Quotas) MarshalJSON() ([]byte, error) {
 func (q *Quotas) UnmarshalJSON(b []byte) error {
 	type plain Quotas
 	var a apart[*int64]
-	if err := json.Unmarshal(b, &a); err != nil {
+	if err := strictjson.Unmarshal(b, &a); err != nil {
 		return err
 	}
-	err := json.Unmarshal(b, (*plain)(q))
+	err := strictjson.Unmarshal(b, (*plain)(q))
 	q.MaxWaitingRuns, q.MaxFileBytes = a.Runs.MaxWaitingRuns, a.Storage.MaxFileBytes
 	return err
 }
@@ -43,10 +45,10 @@ func (q QuotasUpdate) MarshalJSON() ([]byte, error) {
 func (q *QuotasUpdate) UnmarshalJSON(b []byte) error {
 	type plain QuotasUpdate
 	var a apart[Opt[*int64]]
-	if err := json.Unmarshal(b, &a); err != nil {
+	if err := strictjson.Unmarshal(b, &a); err != nil {
 		return err
 	}
-	err := json.Unmarshal(b, (*plain)(q))
+	err := strictjson.Unmarshal(b, (*plain)(q))
 	q.MaxWaitingRuns, q.MaxFileBytes = a.Runs.MaxWaitingRuns, a.Storage.MaxFileBytes
 	return err
 }

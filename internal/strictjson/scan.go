@@ -3,16 +3,13 @@ package strictjson
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"io"
 	"maps"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -30,7 +27,7 @@ type step struct {
 	index int
 }
 
-// scanner walks the tokens of a text once, and compares them with the shape of the target.
+// scanner walks the tokens of a text once, along the shape of the target.
 type scanner struct {
 	b        []byte
 	input    bytes.Buffer // b, from which the decoder reads without copying
@@ -46,7 +43,6 @@ type scanner struct {
 	maxDepth int    // of the containers in index
 	pending  bool   // the last part of index is the value that is scanned next
 	strict   bool   // a name that the target doesn't have is an error
-	wrong    error  // the first value that the target can't hold, which only matters if the rest is JSON
 }
 
 // release returns s to the pool, unless it has grown large. It keeps no reference to the text.
@@ -59,7 +55,7 @@ func (s *scanner) release() {
 	clear(s.path[:cap(s.path)])
 	s.path, s.twins, s.floats = s.path[:0], s.twins[:0], nil
 	s.b, s.unknown, s.visit, s.ignored, s.index = nil, nil, nil, nil, nil
-	s.members, s.strict, s.pending, s.wrong = 0, false, false, nil
+	s.members, s.strict, s.pending = 0, false, false
 	scanners.Put(s)
 }
 
@@ -133,23 +129,14 @@ func (s *scanner) rest() []byte { return bytes.TrimLeft(s.b[s.offset():], whites
 // value scans one value and returns its text. depth is the nesting depth of an object or array that
 // begins here.
 func (s *scanner) value(t *shape, depth int) ([]byte, error) {
-	if t != nil && (t.time || t.number != nil) {
-		return s.selfDecoded(t, depth)
-	}
 	kind := byte(s.tokens.PeekKind())
-	if !t.takes(kind) && kindOf(kind) != "" {
-		s.mistake(t, kindOf(kind))
-		t = nil
-	}
 	if kind == '{' || kind == '[' {
 		return s.container(t, kind, depth)
 	}
+
 	raw, err := s.scalar()
-	switch {
-	case err != nil, kind != '0', t == nil, t.of == nil:
-	case !t.fits(raw):
-		s.mistake(t, string(raw[:min(len(raw), 32)]))
-	case t.of.Kind() <= reflect.Uint64 && bytes.ContainsAny(raw, ".eE"):
+	wantsInteger := t != nil && t.isInteger
+	if wantsInteger && kind == '0' && bytes.ContainsAny(raw, ".eE") {
 		s.floats = append(s.floats, span{s.offset() - len(raw), s.offset()})
 	}
 	return raw, err
@@ -162,26 +149,6 @@ func (s *scanner) scalar() ([]byte, error) {
 		return nil, s.broken(err)
 	}
 	return s.b[s.offset()-len(raw) : s.offset() : s.offset()], nil
-}
-
-// selfDecoded scans a time, or a number type with its own decoder, whose errors wouldn't name the field.
-func (s *scanner) selfDecoded(t *shape, depth int) ([]byte, error) {
-	const notTime = "Expected a time such as 2006-01-02T15:04:05Z."
-	if kind := s.tokens.PeekKind(); t.time && kind != '"' && kind != 'n' {
-		return nil, s.fail(notTime)
-	}
-	raw, err := s.value(nil, depth)
-	switch {
-	case err != nil:
-		return nil, err
-	case !t.time:
-		if err := json.Unmarshal(raw, reflect.New(t.number).Interface()); err != nil {
-			return nil, s.fail("The value is invalid: %v.", err)
-		}
-	case json.Unmarshal(raw, new(time.Time)) != nil:
-		return nil, s.fail(notTime)
-	}
-	return raw, nil
 }
 
 // kindOf names the kind of a value by its first byte; "" if no value begins so.
@@ -199,13 +166,6 @@ func kindOf(c byte) string {
 		return "a number"
 	}
 	return ""
-}
-
-// mistake records that the value at the current position is not what the target needs there.
-func (s *scanner) mistake(t *shape, got string) {
-	if s.wrong == nil {
-		s.wrong = s.fail("Expected %s, got %s.", wanted(t.of), got)
-	}
 }
 
 // container scans an object or an array.
@@ -264,7 +224,7 @@ func (s *scanner) atComma() bool {
 func (s *scanner) item(t *shape, n, depth int) ([]byte, error) {
 	s.path = append(s.path, step{index: n})
 	// Each item becomes a Go value, which for an empty object is a hundred times the size of its text.
-	if t != nil {
+	if t.isList() {
 		if err := s.count(); err != nil {
 			return nil, err
 		}

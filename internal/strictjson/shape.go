@@ -8,25 +8,44 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // shape describes which names encoding/json recognises when it decodes into a Go type. A nil shape accepts anything.
 type shape struct {
-	fields map[string]*shape // of a struct
-	elem   *shape            // of the values of an array or a map
-	isMap  bool
-	time   bool         // a time.Time, whose own errors don't name the field
-	number reflect.Type // an integer type that decodes itself, whose errors don't name the field either
-	of     reflect.Type // nil: a type that decodes itself, which may accept any kind of value
+	fields    map[string]*shape // of a struct
+	elem      *shape            // of the values of an array or a map
+	isMap     bool
+	isArray   bool
+	isInteger bool
 }
+
+// isList reports whether the items of a JSON array become Go values.
+func (t *shape) isList() bool { return t != nil && t.isArray }
 
 // item returns the shape of an array's values.
 func (t *shape) item() *shape {
-	if t == nil || t.fields != nil || t.isMap {
+	if !t.isList() {
 		return nil
 	}
 	return t.elem
+}
+
+// steps returns the path that a JSON pointer has in a value of this shape.
+func (t *shape) steps(pointer jsontext.Pointer) (path []step) {
+	for token := range pointer.Tokens() {
+		if index, err := strconv.Atoi(token); err == nil && t.isList() {
+			path = append(path, step{index: index})
+			t = t.item()
+			continue
+		}
+
+		name := append([]byte{}, token...)
+		path = append(path, step{name: name})
+		t, _ = t.field(name)
+	}
+	return path
 }
 
 // match is what a member's name means to a shape.
@@ -60,39 +79,6 @@ func (t *shape) field(name []byte) (value *shape, is match) {
 	return nil, unknown
 }
 
-// takes reports whether encoding/json decodes a value that begins with c into the type.
-func (t *shape) takes(c byte) bool {
-	if t == nil || t.of == nil || c == 'n' {
-		return true
-	}
-	switch kind := t.of.Kind(); kind {
-	case reflect.String:
-		return c == '"'
-	case reflect.Bool:
-		return c == 't' || c == 'f'
-	case reflect.Struct, reflect.Map:
-		return c == '{'
-	case reflect.Slice, reflect.Array:
-		return c == '[' || c == '"' && t.of.Elem().Kind() == reflect.Uint8
-	default:
-		return c == '-' || '0' <= c && c <= '9'
-	}
-}
-
-// fits reports whether a number can be decoded into the type.
-func (t *shape) fits(number []byte) bool {
-	var err error
-	switch text := string(integer(number)); {
-	case t.of.Kind() >= reflect.Int && t.of.Kind() <= reflect.Int64:
-		_, err = strconv.ParseInt(text, 10, t.of.Bits())
-	case t.of.Kind() >= reflect.Uint && t.of.Kind() <= reflect.Uint64:
-		_, err = strconv.ParseUint(text, 10, t.of.Bits())
-	default:
-		_, err = strconv.ParseFloat(string(number), t.of.Bits())
-	}
-	return err == nil
-}
-
 var (
 	shapes          sync.Map // reflect.Type → *shape
 	unmarshaler     = reflect.TypeFor[json.Unmarshaler]()
@@ -116,9 +102,6 @@ func build(t reflect.Type, begun map[reflect.Type]*shape) *shape {
 	if s, ok := begun[t]; ok {
 		return s
 	}
-	if t == reflect.TypeFor[time.Time]() {
-		return &shape{time: true}
-	}
 	own := reflect.PointerTo(t).Implements(unmarshaler)
 	switch {
 	case !own && reflect.PointerTo(t).Implements(textUnmarshaler):
@@ -130,23 +113,21 @@ func build(t reflect.Type, begun map[reflect.Type]*shape) *shape {
 		}
 		return nil
 	case t.Kind() == reflect.Struct:
-		s := &shape{fields: make(map[string]*shape), of: t}
+		s := &shape{fields: make(map[string]*shape)}
 		begun[t] = s
 		s.addFields(t, begun)
 		return s
-	case own && t.Kind() == reflect.Int64:
-		return &shape{number: t}
 	case own:
 		return nil
 	case t.Kind() == reflect.Slice, t.Kind() == reflect.Array, t.Kind() == reflect.Map:
-		s := &shape{isMap: t.Kind() == reflect.Map, of: t}
+		s := &shape{isMap: t.Kind() == reflect.Map, isArray: t.Kind() != reflect.Map}
 		begun[t] = s
 		s.elem = build(t.Elem(), begun)
 		return s
-	case t == reflect.TypeFor[json.Number](), t.Kind() == reflect.Interface:
-		return nil
+	case t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64:
+		return &shape{isInteger: true}
 	}
-	return &shape{of: t}
+	return nil
 }
 
 // tagged reports whether t has fields with a json tag.

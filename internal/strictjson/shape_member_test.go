@@ -1,7 +1,6 @@
 package strictjson_test
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -20,7 +19,7 @@ func (q *quotas) UnmarshalJSON(b []byte) error {
 	var v struct {
 		Runs struct{ Most, Waiting int }
 	}
-	err := json.Unmarshal(b, &v)
+	err := strictjson.Unmarshal(b, &v)
 	q.Runs.Most, q.Waiting = v.Runs.Most, v.Runs.Waiting
 	return err
 }

@@ -6,15 +6,14 @@
 // HTTP handlers call Decode with a body whose size they have limited. Its errors are fault.InvalidRequest with
 // details.field, ready to be returned to the sender.
 //
-// The text is scanned once before anything is decoded, so a body of a hundred thousand brackets costs no more than its
-// first sixty-five. The scan follows the Go type of the target. A name that differs from a field's name only by case is
-// hidden from encoding/json. In maps and in raw JSON, where names are data, nothing is changed.
+// The JSON library decodes the text and checks the types of its values. One scan along the Go type of the target comes
+// first, for what the library doesn't do: it applies the limits before anything is allocated, finds the paths of unknown
+// fields, and respells the text so that types which decode themselves follow the same rules. In maps and in raw JSON, where
+// names are data, nothing is changed.
 package strictjson
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
 	"reflect"
 	"strconv"
 
@@ -74,17 +73,10 @@ func read(b []byte, v any, visit func(name, raw []byte), strict bool) (unknown [
 	if v == nil {
 		return nil, nil
 	}
-	if s.wrong != nil {
-		return s.unknown, s.wrong
+	if err := Unmarshal(s.normalized(), v); err != nil {
+		return s.unknown, explain(err, target)
 	}
-	err = json.Unmarshal(s.normalized(), v)
-	if own, ok := errors.AsType[*fault.Error](err); ok {
-		return s.unknown, own
-	}
-	if err != nil {
-		err = fault.Invalid(whole, "The body could not be decoded; check it against the documented format.").Because(err)
-	}
-	return s.unknown, err
+	return s.unknown, nil
 }
 
 // Normalize returns a text from which encoding/json decodes what Decode would from b, for a value
@@ -160,7 +152,7 @@ func respell(b []byte, spans []span) []byte {
 }
 
 // integer rewrites 10000.0 and 1e4 as 10000. A number that isn't an integer, or has too many digits for one, is returned
-// unchanged, and encoding/json then rejects it.
+// unchanged, and the decoder then rejects it.
 func integer(number []byte) []byte {
 	digits, sign := bytes.CutPrefix(number, []byte("-"))
 	exponent := 0
@@ -189,32 +181,6 @@ func integer(number []byte) []byte {
 		return append([]byte("-"), digits...)
 	}
 	return digits
-}
-
-// wanted describes the values that can be decoded into t.
-func wanted(t reflect.Type) string {
-	switch t.Kind() {
-	case reflect.String:
-		return "a string"
-	case reflect.Bool:
-		return "true or false"
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		return "a " + strconv.Itoa(t.Bits()) + "-bit integer"
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return "a " + strconv.Itoa(t.Bits()) + "-bit integer, 0 or more"
-	case reflect.Float32, reflect.Float64:
-		return "a number within range"
-	case reflect.Slice, reflect.Array:
-		return "an array"
-	case reflect.Map:
-		return "an object"
-	case reflect.Struct:
-		if t.PkgPath() == "time" {
-			return "a time such as 2006-01-02T15:04:05Z"
-		}
-		return "an object"
-	}
-	return "a different type"
 }
 
 // whole is the field that an error names if it concerns the whole text.

@@ -43,7 +43,7 @@ type field[T any] struct {
 
 func (f *field[T]) UnmarshalJSON(b []byte) error {
 	f.Set = true
-	return json.Unmarshal(b, &f.Value)
+	return strictjson.Unmarshal(b, &f.Value)
 }
 
 // request also decodes itself, although its fields have JSON names.
@@ -65,7 +65,7 @@ func (r *request) UnmarshalJSON(b []byte) error {
 			On bool `json:"on"`
 		} `json:"run_options"`
 	}{plain: (*plain)(r)}
-	err := json.Unmarshal(b, &into)
+	err := strictjson.Unmarshal(b, &into)
 	r.Options.MaxSteps = into.Options.MaxSteps
 	return err
 }
