@@ -46,6 +46,23 @@ type finalMembers struct {
 	Unsettled payload.Usage   `json:"unsettled_usage"`
 }
 
+// outcomeLists are the fields of a final event in which readers decode lists.
+type outcomeLists struct {
+	Output *payload.Output `json:"output"`
+	Error  *payload.Error  `json:"error"`
+}
+
+// checkExpansion refuses a peer's payload that would take its readers far more memory than its text.
+func checkExpansion(t Type, raw []byte) error {
+	switch {
+	case t.Final():
+		return strictjson.CheckExpansion(raw, reflect.TypeFor[outcomeLists]())
+	case payloads[t] != nil:
+		return strictjson.CheckExpansion(raw, payloads[t])
+	}
+	return nil
+}
+
 // normalize respells a peer's payload once, so that all later readers can use encoding/json.
 func normalize(t Type, raw []byte) []byte {
 	switch {

@@ -61,6 +61,9 @@ func CheckRelayed(raw []byte, head *Head, after uint64, tenantID string) (View, 
 	if err := v.checkForm(); err != nil {
 		return v, nil, err
 	}
+	if err := checkExpansion(Type(v.Type), v.Payload); err != nil {
+		return v, nil, reject(Malformed, "invalid payload for event type %s: %v", v.Type, err)
+	}
 	v.Payload = normalize(Type(v.Type), v.Payload)
 	kept := v.AppendAs(make([]byte, 0, len(raw)+16), tenantID)
 	if err := checkPayload(Type(v.Type), v.Payload); err != nil {

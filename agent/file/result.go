@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -50,7 +51,7 @@ func ResultID(runID, sha string) string {
 
 // Results returns the files among the artifacts of a run's output, which may be another organisation's.
 func Results(runID string, artifacts json.RawMessage) (files []Description) {
-	if len(artifacts) == 0 || json.Unmarshal(artifacts, &files) != nil {
+	if len(artifacts) == 0 || strictjson.DecodeTolerant(artifacts, &files) != nil {
 		return nil
 	}
 	return slices.DeleteFunc(files, func(d Description) bool { return d.ID != ResultID(runID, d.SHA256) })

@@ -11,10 +11,10 @@ import (
 
 // decodeConversation reads the instructions and the messages.
 func (x *exchange) decodeConversation(o *strictjson.Object) {
-	messages := o.Objects("messages")
-	x.req.Messages = make([]model.Message, 0, len(messages)+1)
+	count := draft.CountMessages(o)
+	x.req.Messages = make([]model.Message, 0, count+1)
 	x.decodeSystem(o, "system")
-	for _, m := range messages {
+	for m := range o.Objects("messages") {
 		role := m.Text("role")
 		if m.Kind("content") == 0 {
 			m.Fail("content", "%s is missing.", m.Name("content"))
@@ -31,7 +31,7 @@ func (x *exchange) decodeConversation(o *strictjson.Object) {
 		}
 		x.ignoreRest(m)
 	}
-	if len(messages) == 0 || len(x.req.Messages) == 0 {
+	if count == 0 || len(x.req.Messages) == 0 {
 		o.Fail("messages", "messages must contain at least one message.")
 		return
 	}
@@ -68,7 +68,7 @@ func (x *exchange) decodeSystem(o *strictjson.Object, member string) {
 		}
 		return
 	}
-	for _, block := range o.Objects(member) {
+	for block := range o.Objects(member) {
 		if kind := block.Text("type"); kind != "text" {
 			refuseBlock(block, kind, "text")
 		}
@@ -85,7 +85,7 @@ func (x *exchange) decodeUser(o *strictjson.Object) {
 		return
 	}
 	d, before := paragraphs("user"), len(x.req.Messages)
-	for _, block := range o.Objects("content") {
+	for block := range o.Objects("content") {
 		if kind := block.Text("type"); kind == "tool_result" {
 			x.req.Messages = append(x.req.Messages, x.decodeResult(block))
 		} else if !x.decodeInput(block, kind, &d) {
@@ -120,7 +120,7 @@ func (x *exchange) decodeResult(o *strictjson.Object) model.Message {
 	if o.Kind("content") == '"' {
 		d.AddText(o.Text("content"), "")
 	}
-	for _, block := range o.Objects("content") {
+	for block := range o.Objects("content") {
 		if kind := block.Text("type"); kind == "tool_reference" {
 			name := block.RequiredText("tool_name")
 			x.referenced = append(x.referenced, name)
@@ -147,7 +147,7 @@ func (x *exchange) decodeAssistant(o *strictjson.Object) {
 	}
 	d := draft.Message{Message: model.Message{Role: "assistant"}}
 	var thoughts thoughts
-	for _, block := range o.Objects("content") {
+	for block := range o.Objects("content") {
 		switch kind := block.Text("type"); kind {
 		case "text":
 			text := presentText(block, "text")
@@ -208,7 +208,7 @@ func (x *exchange) sourceText(o *strictjson.Object) string {
 		return o.Text("content")
 	}
 	var texts []string
-	for _, block := range o.Objects("content") {
+	for block := range o.Objects("content") {
 		if kind := block.Text("type"); kind != "text" {
 			refuseBlock(block, kind, "text")
 		}

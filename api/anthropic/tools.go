@@ -16,14 +16,14 @@ var toolName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,128}$`)
 
 // decodeTools reads the offered tools, and which of them must be used.
 func (x *exchange) decodeTools(o *strictjson.Object) {
-	tools := o.Objects("tools")
-	if len(tools) > maxTools {
+	count := o.Len("tools")
+	if count > maxTools {
 		o.Fail("tools", "At most %d tools are allowed.", maxTools)
 		return
 	}
-	names := make(map[string]bool, len(tools))
+	names := make(map[string]bool, count)
 	deferred := map[string]model.Tool{}
-	for _, tool := range tools {
+	for tool := range o.Objects("tools") {
 		var later bool
 		tool.Into("defer_loading", &later)
 		t := x.decodeTool(tool)

@@ -2,12 +2,12 @@ package mcp
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runwatch"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // maxFiles limits the uploads that one call causes.
@@ -24,7 +24,7 @@ func (t *tools) applyMeta(ctx context.Context, create *client.RunCreate) (err er
 	}
 	meta := &params.Meta
 	ambiguous := func(f runwatch.File) bool { return (f.ID == "") == (len(f.Data) == 0) }
-	if json.Unmarshal(t.Params, &params) != nil || len(meta.Files) > maxFiles || slices.ContainsFunc(meta.Files, ambiguous) {
+	if strictjson.DecodeTolerant(t.Params, &params) != nil || len(meta.Files) > maxFiles || slices.ContainsFunc(meta.Files, ambiguous) {
 		return fault.Invalid("_meta", "agentos/conversation_id must be a string, and agentos/files a list of at most %d "+
 			"objects, each with either data in base64 or a file_id.", maxFiles)
 	}

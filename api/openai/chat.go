@@ -69,10 +69,9 @@ func ReadChat(o *strictjson.Object) (*Chat, error) {
 }
 
 func (c *Chat) decodeMessages(o *object) {
-	messages := o.Objects("messages")
-	c.req.Messages = make([]model.Message, len(messages))
-	for i, m := range messages {
-		c.req.Messages[i] = c.decodeMessage(m)
+	c.req.Messages = make([]model.Message, 0, draft.CountMessages(o))
+	for m := range o.Objects("messages") {
+		c.req.Messages = append(c.req.Messages, c.decodeMessage(m))
 	}
 	if len(c.req.Messages) == 0 {
 		if o.Kind("input") != 0 {
@@ -122,7 +121,7 @@ func (c *Chat) decodeAssistant(o *object, m *draft.Message) {
 		m.Content = refusal
 	}
 	var more []callMembers
-	for _, raw := range o.Objects("tool_calls") {
+	for raw := range o.Objects("tool_calls") {
 		call := c.decodeCall(raw)
 		if m.Empty() { // calls after a string need no parts
 			m.ToolCalls = append(m.ToolCalls, call)
@@ -165,7 +164,7 @@ func (c *Chat) decodeContent(o *object, m *draft.Message) {
 		m.Content = o.Text("content")
 		return
 	}
-	for _, part := range o.Objects("content") {
+	for part := range o.Objects("content") {
 		switch kind := part.Text("type"); {
 		case kind != "text":
 			c.decodeFilePart(part, kind, m)

@@ -12,10 +12,9 @@ import (
 // decodeTools reads the offered tools, and which of them must be used.
 func (c *Chat) decodeTools(o *object) {
 	names := map[string]bool{}
-	tools := o.Objects("tools")
-	c.req.Tools = slices.Grow(c.req.Tools, min(len(tools), maxTools))
-	for i, raw := range tools {
-		if i == maxTools {
+	c.req.Tools = slices.Grow(c.req.Tools, min(o.Len("tools"), maxTools))
+	for raw := range o.Objects("tools") {
+		if len(c.req.Tools) == maxTools {
 			o.Fail("tools", "At most %d tools are allowed.", maxTools)
 			return
 		}

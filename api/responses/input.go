@@ -30,10 +30,11 @@ func (x *exchange) decodeInput(o *object, stored *history) {
 	if o.Kind("input") == '"' {
 		d.add(model.Message{Role: "user", Content: o.Text("input")})
 	}
-	for _, item := range o.Objects("input") {
-		if d.item(item); o.Err() != nil {
-			return
-		}
+	for item := range o.Objects("input") {
+		d.item(item)
+	}
+	if o.Err() != nil {
+		return
 	}
 	if x.req.Messages = d.end(); len(x.req.Messages) == 0 {
 		o.Fail("input", "input must be a string or an array with at least one message.")
@@ -145,11 +146,13 @@ func (d *inputDecoder) toolOutput(o *object) {
 
 func (d *inputDecoder) reasoning(o *object) {
 	turn := d.assistant()
+	hasContent := o.Len("content") > 0
 	parts := o.Objects("content")
-	if summary := o.Objects("summary"); len(parts) == 0 {
+	summary := o.Objects("summary")
+	if !hasContent {
 		parts = summary
 	}
-	for _, part := range parts {
+	for part := range parts {
 		turn.thoughts = append(turn.thoughts, part.Text("text"))
 	}
 	switch state, ok := openState(o.Text("encrypted_content")); {
@@ -172,7 +175,7 @@ func (d *inputDecoder) content(o *object, member string, m *draft.Message, phase
 	}
 
 	var said string // by the latest text part
-	for _, part := range o.Objects(member) {
+	for part := range o.Objects(member) {
 		switch kind := part.Text("type"); kind {
 		case "input_text", "output_text", "text":
 			if part.Kind("text") == 0 {

@@ -59,7 +59,7 @@ func (x *exchange) findTool(name string) int {
 // decodeTools reads the member tools, of the request or of an item additional_tools.
 func (x *exchange) decodeTools(o *object) {
 	first := len(x.tools)
-	for _, t := range o.Objects("tools") {
+	for t := range o.Objects("tools") {
 		switch kind := t.Text("type"); {
 		case kind == "namespace":
 			x.decodeNamespace(t, first)
@@ -76,7 +76,7 @@ func (x *exchange) decodeTools(o *object) {
 // decodeNamespace reads the tools of a namespace. Models get its description with the first of them.
 func (x *exchange) decodeNamespace(o *object, first int) {
 	name, description := toolName(o), o.Text("description")
-	for _, t := range o.Objects("tools") {
+	for t := range o.Objects("tools") {
 		x.decodeTool(t, t.Text("type"), name, description, first)
 		description = ""
 	}
@@ -198,7 +198,7 @@ func (x *exchange) chosenTool(o *object, kind string) string {
 // keepAllowed removes the tools that a choice of the type allowed_tools doesn't list.
 func (x *exchange) keepAllowed(choice *object) {
 	allowed := map[string]bool{}
-	for _, t := range choice.Objects("tools") {
+	for t := range choice.Objects("tools") {
 		allowed[x.chosenTool(t, t.Text("type"))] = true
 	}
 	x.req.Tools = slices.DeleteFunc(x.req.Tools, func(t model.Tool) bool { return !allowed[t.Name] })

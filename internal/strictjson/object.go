@@ -229,29 +229,39 @@ func (o *Object) Object(member string) *Object {
 	return inner
 }
 
-// Objects removes a member that has to be an array of objects. It returns nil if that is absent.
-func (o *Object) Objects(member string) []*Object {
-	parts := o.take(member)
-	if parts == nil || o.doc.err != nil {
+// Objects removes a member that has to be an array of objects, and returns its items. The sequence
+// ends at the text's first error, so nothing is allocated for the items after an invalid one.
+func (o *Object) Objects(member string) iter.Seq[*Object] {
+	parts := o.array(member)
+	o.take(member)
+	return func(yield func(*Object) bool) {
+		n := 0
+		for i := 1; i < len(parts) && o.doc.err == nil; i += 1 + int(parts[i].descendants) {
+			item := &Object{doc: o.doc, parent: o, member: member, item: n}
+			item.open(subtree(parts, i))
+			if o.doc.err != nil || !yield(item) {
+				return
+			}
+			n++
+		}
+	}
+}
+
+// Len returns the number of items of a member that has to be an array, without removing it. It
+// returns 0 if the member is absent.
+func (o *Object) Len(member string) int { return children(o.array(member)) }
+
+// array returns a member that has to be an array with all its items, or nil.
+func (o *Object) array(member string) []part {
+	i := o.find(member)
+	if i == 0 || o.doc.err != nil {
 		return nil
 	}
-	if first := parts[0].value[0]; first != '[' {
+	if first := o.parts[i].value[0]; first != '[' {
 		o.Fail(member, "Expected an array, got %s.", kindOf(first))
 		return nil
 	}
-	if parts = o.expand(parts, member); parts == nil {
-		return nil
-	}
-	objects := make([]Object, children(parts))
-	list := make([]*Object, len(objects))
-	for n, i := 0, 1; n < len(list); n, i = n+1, i+1+int(parts[i].descendants) {
-		objects[n] = Object{doc: o.doc, parent: o, member: member, item: n}
-		list[n] = &objects[n]
-		if list[n].open(subtree(parts, i)); o.doc.err != nil {
-			return nil
-		}
-	}
-	return list
+	return o.expand(subtree(o.parts, i), member)
 }
 
 // Only removes a member, and rejects it unless it has one of the harmless values, which change nothing.
@@ -298,6 +308,9 @@ func (o *Object) Rest() iter.Seq2[string, []byte] {
 // indexDepth is the nesting depth down to which one scan indexes objects and arrays.
 const indexDepth = 7
 
+// smallIndex is the number of parts up to which an index grows by copying. A larger one is allocated once.
+const smallIndex = 1024
+
 // A part is a value of a scanned text. An index is a list of parts in the order of the text, so each
 // object or array is followed by its descendants.
 type part struct {
@@ -312,8 +325,8 @@ type part struct {
 func index(b []byte, depth int) ([]part, error) {
 	s := scanners.Get().(*scanner)
 	defer s.release()
-	const bytesPerPart, mostAtFirst = 128, 1024
-	s.b, s.index, s.pending = b, make([]part, 1, min(8+len(b)/bytesPerPart, mostAtFirst)), true
+	const bytesPerPart = 128
+	s.b, s.index, s.pending = b, make([]part, 1, min(8+len(b)/bytesPerPart, smallIndex)), true
 	s.maxDepth = depth
 	if err := s.scan(nil); err != nil {
 		return nil, err
@@ -338,10 +351,26 @@ func (s *scanner) addPart(self int) int {
 	if self >= 0 && len(s.index) > MaxMembers {
 		s.index, self = s.index[:self+1], -1
 	}
-	if s.pending = self >= 0; s.pending {
-		s.index = append(s.index, part{})
+	s.pending = self >= 0
+	if !s.pending {
+		return self
 	}
+
+	if len(s.index) == cap(s.index) && len(s.index) >= smallIndex {
+		size := min(countValues(s.b), MaxMembers) + 1
+		s.index = slices.Grow(s.index, max(size-len(s.index), 1))
+	}
+	s.index = append(s.index, part{})
 	return self
+}
+
+// countValues returns the number of values in b, up to its first error.
+func countValues(b []byte) int {
+	s := scanners.Get().(*scanner)
+	defer s.release()
+	s.b = b
+	_ = s.scan(nil) // the scan that builds the index reports the error
+	return s.values
 }
 
 // children returns the number of members or items of the container that parts begins with.

@@ -3,6 +3,7 @@ package strictjson_test
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -51,7 +52,7 @@ func compareObject(t *testing.T, o *strictjson.Object, raw []byte) {
 		case want[0] == '{':
 			compareObject(t, o.Object(name), want)
 		case !bytes.Contains(want, []byte("null")) && json.Unmarshal(want, &objects) == nil:
-			got := o.Objects(name)
+			got := slices.Collect(o.Objects(name))
 			if json.Unmarshal(want, &items) != nil || len(got) != len(items) {
 				t.Fatalf("%s has %d items", want, len(got))
 			}
@@ -96,7 +97,7 @@ func TestObject_LongList(t *testing.T) {
 	if got := a.Text("b"); got != "c" || o.Err() != nil {
 		t.Fatalf("the member after the list is %q: %v", got, o.Err())
 	}
-	if a.Objects("long") != nil || fault.Of(o.Err()).Details["field"] != "a.long" {
+	if slices.Collect(a.Objects("long")) != nil || fault.Of(o.Err()).Details["field"] != "a.long" {
 		t.Errorf("the list gives %v", o.Err())
 	}
 }

@@ -29,20 +29,22 @@ type step struct {
 
 // scanner walks the tokens of a text once, along the shape of the target.
 type scanner struct {
-	b        []byte
-	input    bytes.Buffer // b, from which the decoder reads without copying
-	tokens   jsontext.Decoder
-	members  int
-	path     []step
-	twins    []span
-	floats   []span // integers written with a fraction or an exponent
-	unknown  []string
-	visit    func(name, raw []byte)
-	ignored  func(path string, raw []byte)
-	index    []part // filled if it isn't nil
-	maxDepth int    // of the containers in index
-	pending  bool   // the last part of index is the value that is scanned next
-	strict   bool   // a name that the target doesn't have is an error
+	b         []byte
+	input     bytes.Buffer // b, from which the decoder reads without copying
+	tokens    jsontext.Decoder
+	members   int
+	values    int // all that have been scanned
+	itemBytes int // what the items of lists and maps will occupy
+	path      []step
+	twins     []span
+	floats    []span // integers written with a fraction or an exponent
+	unknown   []string
+	visit     func(name, raw []byte)
+	ignored   func(path string, raw []byte)
+	index     []part // filled if it isn't nil
+	maxDepth  int    // of the containers in index
+	pending   bool   // the last part of index is the value that is scanned next
+	strict    bool   // a name that the target doesn't have is an error
 }
 
 // release returns s to the pool, unless it has grown large. It keeps no reference to the text.
@@ -55,7 +57,8 @@ func (s *scanner) release() {
 	clear(s.path[:cap(s.path)])
 	s.path, s.twins, s.floats = s.path[:0], s.twins[:0], nil
 	s.b, s.unknown, s.visit, s.ignored, s.index = nil, nil, nil, nil, nil
-	s.members, s.strict, s.pending = 0, false, false
+	s.members, s.values, s.itemBytes = 0, 0, 0
+	s.strict, s.pending = false, false
 	scanners.Put(s)
 }
 
@@ -129,6 +132,7 @@ func (s *scanner) rest() []byte { return bytes.TrimLeft(s.b[s.offset():], whites
 // value scans one value and returns its text. depth is the nesting depth of an object or array that
 // begins here.
 func (s *scanner) value(t *shape, depth int) ([]byte, error) {
+	s.values++
 	kind := byte(s.tokens.PeekKind())
 	if kind == '{' || kind == '[' {
 		return s.container(t, kind, depth)
@@ -223,9 +227,8 @@ func (s *scanner) atComma() bool {
 
 func (s *scanner) item(t *shape, n, depth int) ([]byte, error) {
 	s.path = append(s.path, step{index: n})
-	// Each item becomes a Go value, which for an empty object is a hundred times the size of its text.
 	if t.isList() {
-		if err := s.count(); err != nil {
+		if err := s.count(t); err != nil {
 			return nil, err
 		}
 	}
@@ -245,7 +248,7 @@ func (s *scanner) member(t *shape, depth int) (name, raw []byte, err error) {
 		}
 	}
 	s.path = append(s.path, step{name: name})
-	if err := s.count(); err != nil {
+	if err := s.count(t); err != nil {
 		return nil, nil, err
 	}
 	field, is := t.field(name)
@@ -268,10 +271,20 @@ func (s *scanner) member(t *shape, depth int) (name, raw []byte, err error) {
 	return name, raw, err
 }
 
-// count counts one member or item towards MaxMembers.
-func (s *scanner) count() error {
-	if s.members++; s.members > MaxMembers {
+// count counts one member or item of a container of shape t towards MaxMembers and MaxExpansion.
+func (s *scanner) count(t *shape) error {
+	s.members++
+	if s.members > MaxMembers {
 		return errTooMany()
+	}
+	if t == nil {
+		return nil
+	}
+
+	s.itemBytes += t.elemSize
+	if s.itemBytes > allowedItemBytes(s.b) {
+		s.path = s.path[:len(s.path)-1]
+		return s.fail("Too many items are empty; each item must have its required fields.")
 	}
 	return nil
 }

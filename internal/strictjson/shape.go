@@ -16,9 +16,11 @@ import (
 type shape struct {
 	fields    map[string]*shape // of a struct
 	elem      *shape            // of the values of an array or a map
+	elemSize  int               // the bytes that each of these values occupies
 	isMap     bool
 	isArray   bool
 	isInteger bool
+	isAny     bool // an interface
 }
 
 // isList reports whether the items of a JSON array become Go values.
@@ -120,14 +122,24 @@ func build(t reflect.Type, begun map[reflect.Type]*shape) *shape {
 	case own:
 		return nil
 	case t.Kind() == reflect.Slice, t.Kind() == reflect.Array, t.Kind() == reflect.Map:
-		s := &shape{isMap: t.Kind() == reflect.Map, isArray: t.Kind() != reflect.Map}
+		s := &shape{isMap: t.Kind() == reflect.Map, isArray: t.Kind() != reflect.Map, elemSize: sizeOf(t.Elem())}
 		begun[t] = s
 		s.elem = build(t.Elem(), begun)
 		return s
+	case t.Kind() == reflect.Interface:
+		return &shape{isAny: true}
 	case t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64:
 		return &shape{isInteger: true}
 	}
 	return nil
+}
+
+// sizeOf returns the bytes of a value of type t, and of the value that it points to.
+func sizeOf(t reflect.Type) int {
+	if t.Kind() == reflect.Pointer {
+		return int(t.Size()) + sizeOf(t.Elem())
+	}
+	return int(t.Size())
 }
 
 // tagged reports whether t has fields with a json tag.

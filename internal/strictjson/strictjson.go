@@ -27,6 +27,10 @@ const (
 	// MaxMembers is the maximum number of members of all objects in a text, plus the items of all lists that are decoded. Lists
 	// in raw JSON don't count, because they need no more memory than their text.
 	MaxMembers = 1 << 18
+	// MaxExpansion is how many bytes the items of decoded lists and maps may occupy for each byte of the text, beyond
+	// freeItemBytes. Only thousands of items that are nearly empty exceed it: "{}," may become a struct of hundreds of bytes.
+	MaxExpansion  = 16
+	freeItemBytes = 256 << 10
 	// MaxUnknown is how many unknown members Inspect names.
 	MaxUnknown = 10
 )

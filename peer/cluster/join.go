@@ -254,7 +254,7 @@ func post[A any](ctx context.Context, conn *tls.Conn, addr, path string, req any
 				Details map[string]any `json:"details"`
 			} `json:"error"`
 		}
-		if err := json.Unmarshal(raw, &refusal); err != nil || !refusal.Error.Code.Known() {
+		if err := strictjson.DecodeTolerant(raw, &refusal); err != nil || !refusal.Error.Code.Known() {
 			return broke(fmt.Errorf("HTTP %d", resp.StatusCode))
 		}
 		f := fault.New(refusal.Error.Code, "%s", refusal.Error.Message).With(refusedBy, addr)
@@ -264,7 +264,7 @@ func post[A any](ctx context.Context, conn *tls.Conn, addr, path string, req any
 		return nil, f
 	}
 	answer := new(A)
-	if err := json.Unmarshal(raw, answer); err != nil {
+	if err := strictjson.DecodeTolerant(raw, answer); err != nil {
 		return broke(err)
 	}
 	return answer, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/peer/instance"
@@ -189,7 +190,7 @@ func exchange(ctx context.Context, conn net.Conn, q Request) (*Response, error) 
 		raw, err = roundTrip(ctx, conn, raw)
 	}
 	if err == nil {
-		err = json.Unmarshal(raw, &r)
+		err = strictjson.DecodeTolerant(raw, &r)
 	}
 	if err != nil {
 		return nil, err
@@ -220,7 +221,7 @@ func (t *Transport) serveRequest(ctx context.Context, conn *tls.Conn, p Protocol
 		return err
 	}
 	var q Request
-	if err := json.Unmarshal(raw, &q); err != nil {
+	if err := strictjson.DecodeTolerant(raw, &q); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, q.timeout())

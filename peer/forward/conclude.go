@@ -3,7 +3,6 @@ package forward
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -17,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
@@ -201,7 +201,7 @@ func (f *Forwarder) reportTogether(ctx context.Context, reports []*endReport) {
 		Concluded inbound.Concluded   `json:"concluded"`
 		Also      []inbound.Concluded `json:"also"`
 	}
-	_ = json.Unmarshal(body, &answer) // the first report has arrived, whatever else the answer says
+	_ = strictjson.DecodeTolerant(body, &answer) // the first report has arrived, whatever else the answer says
 	first.there = &answer.Concluded
 	for _, w := range reports {
 		if i := slices.IndexFunc(answer.Also, func(c inbound.Concluded) bool { return c.RunID == w.it.RunID }); i >= 0 && w != first {

@@ -57,8 +57,8 @@ func (i *Ingested) add(eventID string, v outbound.Verdict) {
 func unread(i int, raw []byte, err error) error {
 	type envelope struct { // with the two members that event.Envelope keeps as they were sent
 		event.Envelope
-		Time    time.Time      `json:"time"`
-		Payload map[string]any `json:"payload"`
+		Time    time.Time                  `json:"time"`
+		Payload map[string]json.RawMessage `json:"payload"`
 	}
 	var e struct {
 		envelope

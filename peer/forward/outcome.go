@@ -2,7 +2,6 @@ package forward
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -167,7 +167,7 @@ func (r *relay) needsApproval(it *outbound.Forward, callID string, tries int) bo
 			Waiting run.Waiting `json:"waiting"`
 		} `json:"run"`
 	}
-	if err != nil || json.Unmarshal(answer, &body) != nil {
+	if err != nil || strictjson.DecodeTolerant(answer, &body) != nil {
 		return false
 	}
 	return slices.ContainsFunc(body.Run.Waiting.Calls, func(c run.WaitingCall) bool {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -32,7 +32,7 @@ const resultTime = 5 * time.Minute
 // resultsOf returns the files that the payload of run.completed lists.
 func resultsOf(runID string, payload []byte) []file.Description {
 	var completed struct{ Output run.Output }
-	if !bytes.Contains(payload, []byte(`"artifacts"`)) || json.Unmarshal(payload, &completed) != nil {
+	if !bytes.Contains(payload, []byte(`"artifacts"`)) || strictjson.DecodeTolerant(payload, &completed) != nil {
 		return nil
 	}
 	return file.Results(runID, completed.Output.Artifacts)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // Nanos is money in nano-dollars, never negative. In JSON it is a string of decimal digits, which
@@ -107,7 +108,7 @@ func decodeExact(what, text string, limit int, v any) error {
 	if len(text) > limit {
 		return fmt.Errorf("the %s exceeds %d bytes", what, limit)
 	}
-	if json.Unmarshal([]byte(text), v) != nil || encode(v) != text {
+	if strictjson.DecodeTolerant([]byte(text), v) != nil || encode(v) != text {
 		return fmt.Errorf("the %s is malformed: %s", what, difference([]byte(text), []byte(encode(v)), ""))
 	}
 	return nil
