@@ -29,9 +29,6 @@ const (
 	dropPatience = 5 * time.Second
 )
 
-// largeBody is the size up to which a body counts as small; memory beyond it counts towards Options.BodyMemory.
-const largeBody = 1 << 20
-
 // body reads the request's body, which must be a JSON object, and decodes it into v, which must be a pointer.
 func (c *call) body(v any) error {
 	raw, err := c.rawBody()
@@ -97,7 +94,7 @@ func (c *call) decode(raw []byte, v any) error {
 	return c.common(&e)
 }
 
-// rawBody reads the whole body, up to the route's size limit.
+// rawBody reads the whole body, up to the route's size limit, and reserves the memory for decoding it.
 func (c *call) rawBody() ([]byte, error) {
 	if kind := c.r.Header.Get("Content-Type"); kind != "" && kind != "application/json" {
 		media, _, err := mime.ParseMediaType(kind)
@@ -120,7 +117,12 @@ func (c *call) rawBody() ([]byte, error) {
 	case bytes.HasPrefix(buf, []byte("\xff\xfe")), bytes.HasPrefix(buf, []byte("\xfe\xff")):
 		return nil, fault.Invalid("body", "The body must be encoded as UTF-8, not UTF-16.")
 	}
-	return bytes.TrimPrefix(buf, []byte("\ufeff")), nil // RFC 8259, section 8.1, allows to ignore the byte order mark
+
+	buf = bytes.TrimPrefix(buf, []byte("\ufeff")) // RFC 8259, section 8.1, allows to ignore the byte order mark
+	if err := c.holdValues(c.bodySender(), buf); err != nil {
+		return nil, err
+	}
+	return buf, nil
 }
 
 // bodyReader reads a request's body. Its errors, other than io.EOF, are answers for the caller.
@@ -229,27 +231,6 @@ func (c *call) readAll(r io.Reader, announced int64) ([]byte, error) {
 		return piece, nil
 	}
 	return bytes.Join(append(whole, piece), nil), nil
-}
-
-// hold reserves n bytes of Options.BodyMemory, which all large bodies in progress share, until the request has been answered.
-// Without this limit, many large requests at once could exhaust the node's memory.
-func (c *call) hold(n int64) error {
-	if c.s.bodies.Add(n) > c.s.o.BodyMemory {
-		c.s.bodies.Add(-n)
-		c.w.Header().Set("Connection", "close")
-		return errBusyWithBodies()
-	}
-	c.held += n
-	return nil
-}
-
-// release returns the bytes that hold reserved. It may be called several times.
-func (c *call) release() {
-	c.releaseMedium()
-	if c.held > 0 {
-		c.s.bodies.Add(-c.held)
-		c.held = 0
-	}
 }
 
 func (c *call) tooLarge(limit int64) error {

@@ -1,64 +1,137 @@
 package api
 
 import (
+	"bytes"
 	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
-// smallBody is the size up to which the memory of a body is not counted.
-const smallBody = 64 << 10
+const (
+	// smallBody is the size up to which the memory of a body is not counted.
+	smallBody = 64 << 10
+	// largeBody is the size beyond which a body's memory counts towards Options.BodyMemory.
+	largeBody = 1 << 20
+	// valueWeight is the least that a JSON value counts as, in bytes. Handling a body takes several
+	// times its length, and several times this weight for each of its values.
+	valueWeight = 96
+)
 
-// mediumBodies counts the memory of request bodies in progress between smallBody and
-// largeBody. It is kept apart from that of large bodies, so that a few of those don't block ordinary
-// requests. One tenant may use three quarters of it.
-type mediumBodies struct {
+// A bodyPool counts the memory of request bodies in progress. One sender may use three quarters of it.
+type bodyPool struct {
+	limit int64 // 0: none
+
 	mu    sync.Mutex
 	total int64
-	of    map[string]int64 // by tenant
+	of    map[string]int64 // by sender
 }
 
-// add adds n bytes, which may be negative, unless that exceeds limit.
-func (m *mediumBodies) add(tenantID string, n, limit int64) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if n > 0 && (m.total+n > limit || m.of[tenantID]+n > limit/4*3) {
-		return false
-	}
-	if m.of == nil {
-		m.of = map[string]int64{}
-	}
-	m.total += n
-	if m.of[tenantID] += n; m.of[tenantID] == 0 {
-		delete(m.of, tenantID)
-	}
-	return true
+// share returns the bytes that one sender may reserve.
+func (p *bodyPool) share() int64 { return p.limit / 4 * 3 }
+
+// mostForValues returns the most that one request reserves for its values, however many it has. An idle
+// node then has room for the request, and for a call that it makes in turn, as MCP and the console do.
+func (p *bodyPool) mostForValues() int64 { return p.share() / 2 }
+
+// A reservation is what one request has reserved of a bodyPool.
+type reservation struct {
+	sender string
+	bytes  int64
 }
 
-// mediumBody is a request's share of Options.MediumBodyMemory.
-type mediumBody struct {
-	tenantID string
-	bytes    int64
+// reserve adds n bytes to r, which belongs to sender unless it has bytes already.
+func (p *bodyPool) reserve(r *reservation, sender string, n int64) error {
+	if p.limit == 0 || n <= 0 {
+		return nil
+	}
+	if r.bytes == 0 {
+		r.sender = sender
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.total+n > p.limit || p.of[r.sender]+n > p.share() {
+		return fault.New(fault.RateLimited, "This node is busy with other large requests; try again in a moment.").After(time.Second)
+	}
+
+	if p.of == nil {
+		p.of = map[string]int64{}
+	}
+	p.total += n
+	p.of[r.sender] += n
+	r.bytes += n
+	return nil
+}
+
+// release returns all bytes of r.
+func (p *bodyPool) release(r *reservation) {
+	if r.bytes == 0 {
+		return
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.total -= r.bytes
+	p.of[r.sender] -= r.bytes
+	if p.of[r.sender] == 0 {
+		delete(p.of, r.sender)
+	}
+	r.bytes = 0
+}
+
+// bodySender names whose share of the pools a request uses. All callers without a credential have one share.
+func (c *call) bodySender() string {
+	switch {
+	case c.peer != nil:
+		return "peer/" + c.peer.peering.ID
+	case c.auth != nil:
+		return c.auth.TenantID
+	}
+	return ""
+}
+
+// hold reserves n bytes of Options.BodyMemory for a body that is still unread, until the request has
+// been answered.
+func (c *call) hold(n int64) error {
+	err := c.s.largeBodies.reserve(&c.large, c.bodySender(), n)
+	if err != nil {
+		c.w.Header().Set("Connection", "close")
+	}
+	return err
 }
 
 // holdPiece reserves memory for the next bytes of a body, until the request has been answered.
 func (c *call) holdPiece(read, next int) error {
-	n := int64(next)
 	switch {
 	case read+next > largeBody:
-		return c.hold(n)
-	case read+next <= smallBody || c.s.o.MediumBodyMemory == 0:
+		return c.hold(int64(next))
+	case read+next <= smallBody:
 		return nil
 	}
-	if c.auth != nil && c.medium.bytes == 0 {
-		c.medium.tenantID = c.auth.TenantID
+	return c.s.mediumBodies.reserve(&c.medium, c.bodySender(), int64(next))
+}
+
+// holdValues reserves memory for what is decoded from a JSON body, as far as its values weigh more than
+// its length, which is reserved already.
+func (c *call) holdValues(sender string, body []byte) error {
+	covered := max(len(body), smallBody)
+	mostValues := 1 + bytes.Count(body, []byte(",")) + bytes.Count(body, []byte("[")) + bytes.Count(body, []byte("{"))
+	if mostValues*valueWeight <= covered { // most bodies are spared the exact count
+		return nil
 	}
-	if !c.s.mediumBodies.add(c.medium.tenantID, n, c.s.o.MediumBodyMemory) {
-		return errBusyWithBodies()
+
+	weight := valueWeight * rawjson.CountValues(body, int(c.s.largeBodies.limit/valueWeight))
+	if weight <= covered {
+		return nil
 	}
-	c.medium.bytes += n
-	return nil
+
+	pool, held := &c.s.largeBodies, &c.large
+	if weight <= largeBody {
+		pool, held = &c.s.mediumBodies, &c.medium
+	}
+	return pool.reserve(held, sender, min(int64(weight-len(body)), pool.mostForValues()-held.bytes))
 }
 
 // holdStored returns a function that reserves memory for the parts of something that the request
@@ -72,14 +145,26 @@ func (c *call) holdStored() func(bytes int64) error {
 	}
 }
 
-// releaseMedium returns the bytes of Options.MediumBodyMemory.
-func (c *call) releaseMedium() {
-	if c.medium.bytes > 0 {
-		c.s.mediumBodies.add(c.medium.tenantID, -c.medium.bytes, 0)
-		c.medium.bytes = 0
-	}
+// release returns the memory that the request has reserved. It may be called several times.
+func (c *call) release() {
+	c.s.mediumBodies.release(&c.medium)
+	c.s.largeBodies.release(&c.large)
 }
 
-func errBusyWithBodies() error {
-	return fault.New(fault.RateLimited, "This node is busy with other large requests; try again in a moment.").After(time.Second)
+// ReserveBody reserves n bytes for a tenant's request that another handler of this node reads, such as a
+// form of the console, but at most half of the tenant's share. The caller releases them once it has responded.
+func (s *Server) ReserveBody(tenantID string, n int64) (release func(), err error) {
+	pool := &s.largeBodies
+	switch {
+	case n <= smallBody:
+		return func() {}, nil
+	case n <= largeBody:
+		pool = &s.mediumBodies
+	}
+
+	held := new(reservation)
+	if err := pool.reserve(held, tenantID, min(n, pool.mostForValues())); err != nil {
+		return nil, err
+	}
+	return func() { pool.release(held) }, nil
 }

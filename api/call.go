@@ -75,12 +75,12 @@ type call struct {
 	// etags are the preconditions of the change: see tenancy.By.
 	etags   string
 	status  int
-	path    string // without StackBPrefix, so that both paths of a route count as the same
-	key     string // the Idempotency-Key header
-	held    int64  // bytes reserved by hold
-	medium  mediumBody
-	reading bool // the client has been told to send its body, if it asked
-	broken  bool // the body can't be read any further
+	path    string      // without StackBPrefix, so that both paths of a route count as the same
+	key     string      // the Idempotency-Key header
+	large   reservation // of Options.BodyMemory
+	medium  reservation // of Options.MediumBodyMemory
+	reading bool        // the client has been told to send its body, if it asked
+	broken  bool        // the body can't be read any further
 	start   time.Time
 	took    time.Duration // for streams: the time until the response began
 }

@@ -170,14 +170,14 @@ type Options struct {
 	// AllowedOrigins are the origins whose web pages may call the public listener from a browser; "*" stands for all.
 	AllowedOrigins []string
 	// BodyMemory is how many bytes all request bodies in progress may use together beyond the first MiB of each; 0 means
-	// DefaultBodyMemory.
+	// DefaultBodyMemory. A body with many JSON values counts as more than its length.
 	BodyMemory int64
 	// MediumBodyMemory is the same for the first MiB of bodies above 64 KiB; 0 means no limit.
 	MediumBodyMemory int64
 	Logger           *zap.Logger
 }
 
-// DefaultBodyMemory is enough for eight bodies of the maximum size.
+// DefaultBodyMemory is enough for eight bodies of the maximum size, six of them from one tenant.
 const DefaultBodyMemory = 8 * modelBody
 
 // About is a node's description of itself.
@@ -226,11 +226,11 @@ type Server struct {
 
 	refusedRuns refusal.Limiter
 	offerHealth *offerhealth.Judge
-	bodies      atomic.Int64 // bytes reserved of Options.BodyMemory
 	draining    atomic.Bool
 	waitsEnded  atomic.Bool
 
-	mediumBodies mediumBodies
+	largeBodies  bodyPool // Options.BodyMemory
+	mediumBodies bodyPool // Options.MediumBodyMemory
 }
 
 // New returns a Server that uses the services in o.
@@ -248,7 +248,8 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(o.About.maxStreams()), fetches: newStreams(o.About.maxFetches()),
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
-		guard: ownership.Guard{ownership.Run: o.RunQueries, ownership.File: o.Files, ownership.Response: o.Responses},
+		guard:       ownership.Guard{ownership.Run: o.RunQueries, ownership.File: o.Files, ownership.Response: o.Responses},
+		largeBodies: bodyPool{limit: o.BodyMemory}, mediumBodies: bodyPool{limit: o.MediumBodyMemory},
 	}
 	s.offerHealth = s.newOfferJudge()
 

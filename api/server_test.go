@@ -229,7 +229,7 @@ func TestServer_Index(t *testing.T) {
 // Large bodies share a limited amount of memory: when it is used up, clients are told to retry, and it is released after use.
 func TestServer_BodyRoom(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, func(o *api.Options) { o.BodyMemory = 4 << 20 })
+	w := newWorld(t, func(o *api.Options) { o.BodyMemory = 5 << 20 })
 	key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
 	q := request{method: "POST", path: "/v1/chat/completions", key: key, reader: nil}
 	large := func(n int64) io.Reader { return io.MultiReader(strings.NewReader(chat), io.LimitReader(spaces{}, n)) }

@@ -56,6 +56,7 @@ func (c *call) receiveEvent() (trigger.Result, error) {
 			c.conn = conn
 		}
 	}}
+	d.Reserve = func(body []byte) error { return c.holdValues(tenantID, body) }
 	c.reading = true // a refused body is read whether or not the trigger exists
 
 	result, err := c.s.o.Schedules.Deliver(c.ctx(), tenantID, c.param("schedule_id"), d, c.meta())

@@ -49,11 +49,12 @@ func NewWaiting(o WaitingOptions) (*Server, error) {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Server{
 		o: Options{
-			Store: noStore{}, About: o.About, Logger: o.Logger, BodyMemory: DefaultBodyMemory,
+			Store: noStore{}, About: o.About, Logger: o.Logger,
 			Dependencies: func(context.Context) map[string]error { return map[string]error{"cluster": o.Waits()} },
 		},
 		log: o.Logger, joins: o.Joins, streams: newStreams(maxStreams), fetches: newStreams(maxStreams),
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
+		largeBodies: bodyPool{limit: DefaultBodyMemory},
 	}
 	s.routes = slices.Clone(apiRoutes)
 	for i := range s.routes {

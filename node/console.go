@@ -29,6 +29,7 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 	o := console.Options{
 		API: s.Handler(), Seal: n.cluster.credentials.seal, ClusterID: n.dir.id.ClusterID, Organization: n.o.Organization, Operators: n.o.Mode != Prod,
 		AwaitCurrent: s.AwaitCurrent,
+		ReserveBody:  s.ReserveBody,
 		AdminURL:     n.adminConsoleBase(),
 		Banner:       n.drill().Notice(),
 		VerifyAudit:  n.verifyAudit,

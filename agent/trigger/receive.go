@@ -20,6 +20,8 @@ type Delivery struct {
 	Body   io.Reader
 	// Verified, if set, is called when the whole body has arrived and its sender is verified.
 	Verified func()
+	// Reserve, if it is set, reserves the memory for decoding a verified body.
+	Reserve func(body []byte) error
 }
 
 // Result is the outcome of an accepted delivery. It is zero if the event was ignored.
@@ -60,6 +62,10 @@ func (r *Receiver) Receive(c *Config, secret string, d Delivery, now time.Time) 
 	if err := checkFormat(c.Verify, d.Header); err != nil {
 		return nil, err
 	}
+	if d.Reserve != nil && d.Reserve(body) != nil {
+		return nil, errBusy()
+	}
+
 	e, err := Parse(body)
 	if err != nil {
 		return nil, err
@@ -91,9 +97,14 @@ func (r *Receiver) read(p *proof, from io.Reader) ([]byte, error) {
 	case err != nil:
 		return nil, fault.New(fault.Unavailable, "The event's body did not arrive completely; send it again.").Because(err)
 	case int64(len(body)) < size:
-		return nil, fault.New(fault.Unavailable, "This node is busy with other large events; send the event again.")
+		return nil, errBusy()
 	}
 	return body, nil
+}
+
+// errBusy is no 429, because senders such as Alertmanager repeat an event only after a server's error.
+func errBusy() error {
+	return fault.New(fault.Unavailable, "This node is busy with other large events; send the event again.")
 }
 
 func errTooLarge() error {

@@ -41,6 +41,9 @@ type Options struct {
 	// AwaitCurrent waits until the node has every acknowledged change, and returns the context for
 	// the calls of API that follow. It may be nil.
 	AwaitCurrent func(context.Context) context.Context
+	// ReserveBody reserves the memory for a tenant's form before the form is read, or fails if the node
+	// is busy. It may be nil.
+	ReserveBody func(tenantID string, bytes int64) (release func(), err error)
 	// Seal encrypts sessions. The nodes of a cluster share its key, so that a session counts on each of them.
 	Seal Seal
 	// ClusterID tells the sessions of different clusters apart, which may be at different ports of one host.
@@ -169,6 +172,7 @@ func (q *request) run() error {
 		q.api = q.c.client(q.r, q.session.Key)
 	}
 	if q.r.Method == http.MethodPost {
+		defer q.releaseForm()
 		if err := q.checkForm(); err != nil {
 			return err
 		}

@@ -2,8 +2,6 @@ package console
 
 import (
 	"crypto/subtle"
-	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"time"
@@ -12,12 +10,6 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/inprocess"
 )
-
-// maxForm is the maximum size of a form, in bytes: as much as the API takes as a body.
-const maxForm = 1 << 20
-
-// maxUpload is the maximum size of a form with files, in bytes: the largest file that the API takes, and the other fields.
-const maxUpload = 16<<20 + maxForm
 
 // request is one request for a page.
 type request struct {
@@ -37,6 +29,8 @@ type request struct {
 	done *done
 	// listings caches the lists that exists has read, by section.
 	listings map[string]listing
+	// releases return the memory that is reserved for the form.
+	releases []func()
 }
 
 // done is what a form has changed, with the run that it was about, if any.
@@ -65,31 +59,11 @@ func (q *request) checkForm() error {
 	if err := q.c.origin.Check(q.r); err != nil {
 		return fault.New(fault.Forbidden, "Cross-site request rejected. Nothing was changed.").Because(err)
 	}
-	body, most, parse := q.r.Body, int64(maxForm), q.r.ParseForm
-	if q.page.files {
-		most, parse = maxUpload, q.parseFiles
-	}
-	q.r.Body = http.MaxBytesReader(q.w, body, most)
-	if err := parse(); err != nil {
-		if _, large := errors.AsType[*http.MaxBytesError](err); !large {
-			return fault.New(fault.InvalidRequest, "The form data is invalid.").Because(err)
-		}
-		// Browsers show no answer that comes while they still send.
-		_ = http.NewResponseController(q.w).SetReadDeadline(time.Now().Add(5 * time.Second))
-		_, _ = io.CopyN(io.Discard, body, 4*maxUpload)
-		return fault.New(fault.PayloadTooLarge, "The form exceeds the size limit of %s. Nothing was changed.",
-			size(most)).Because(err)
+	if err := q.readForm(); err != nil {
+		return err
 	}
 	if q.session != nil && !q.page.open && subtle.ConstantTimeCompare([]byte(q.form("token")), []byte(q.session.Token)) == 0 {
 		return fault.New(fault.Forbidden, "This form has expired because you signed in again; reload the page.")
-	}
-	return nil
-}
-
-// parseFiles reads a form that may have files, which stay in memory.
-func (q *request) parseFiles() error {
-	if err := q.r.ParseMultipartForm(maxUpload); !errors.Is(err, http.ErrNotMultipart) {
-		return err
 	}
 	return nil
 }

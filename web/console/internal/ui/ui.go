@@ -184,7 +184,8 @@ func (q *Request) Uploads() (all []Upload, err error) {
 		if err != nil {
 			return nil, err
 		}
-		content, err := io.ReadAll(f)
+		content := make([]byte, h.Size)
+		_, err = io.ReadFull(f, content)
 		if _ = f.Close(); err != nil {
 			return nil, err
 		}
