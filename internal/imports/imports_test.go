@@ -78,6 +78,8 @@ func direction(dir, imported string, test bool) string {
 	switch {
 	case from < 0 || to < 0:
 		return "one of the two is in no layer; give its folder a place in the order first"
+	case dir == "tests/decoders" && test && !strings.HasPrefix(inner, "cmd/"):
+		return "" // it counts what decoders allocate, which only their own process can see
 	case layers[from].name == "tests" && to != from:
 		return "a suite that shares code with what it tests can be wrong in the same way and agree"
 	case to > from:

@@ -4,7 +4,6 @@ package decoders_test
 
 import (
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -89,9 +88,15 @@ func allocated(work func()) int {
 // The test counts the allocations of the whole process, so nothing in this package is parallel.
 func TestDecoders(t *testing.T) {
 	form.RequireReliablePools(t)
-	rows := slices.Concat(requestRows(t), peerRows(t), answerRows(t), uploadRows(t))
-	for _, r := range rows {
-		t.Run(r.name, r.check)
+	subjects := map[string]func(*testing.T) []row{
+		"requests": requestRows, "peers": peerRows, "answers": answerRows, "uploads": uploadRows,
+	}
+	for name, rows := range subjects {
+		t.Run(name, func(t *testing.T) { // its nodes stop before the next subject is measured
+			for _, r := range rows(t) {
+				t.Run(r.name, r.check)
+			}
+		})
 	}
 }
 
