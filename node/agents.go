@@ -275,7 +275,8 @@ func (n *Node) openRuns() {
 			CheckOutputSchema: n.checkOutputSchema,
 		},
 		StillServed: n.stillServed,
-		Clock:       w.running,
+		Resumed:     w.running.Resumed,
+		Now:         w.running.Now,
 		OwnSession:  w.sessions.Renews,
 		Logger:      n.log.Named("run"),
 	})

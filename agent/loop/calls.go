@@ -116,7 +116,7 @@ func isInternalFailure(ctx context.Context, err error) bool {
 func (w *worker) await(action *Action) Outcome {
 	if action.Interrupt {
 		// The deadline may have passed during a pause, in which responses have arrived.
-		retry.Wait(w.interruptible, nil, w.r.o.Clock.CatchingUp())
+		retry.Wait(w.interruptible, nil, running.CatchingUp(w.r.o.Clock.Resumed()))
 		w.interrupt(errEnding)
 	}
 	var until <-chan time.Time

@@ -125,7 +125,7 @@ func TestReconciler_Grace(t *testing.T) {
 		if got := w.get(t.Context(), t, r.ID); got.Status != run.Failed || got.Error.Code != string(fault.Timeout) {
 			t.Errorf("after the grace the run is %s, %+v", got.Status, got.Error)
 		}
-		if runID := <-lost; runID != r.ID || sessions.Valid(l) == nil {
+		if runID := <-lost; runID != r.ID || sessions.Valid(t.Context(), l) == nil {
 			t.Error("the worker was not told, or its lease still stands")
 		}
 	})

@@ -90,10 +90,10 @@ func (c *Clock) Resumed() time.Time {
 	return c.resumed
 }
 
-// CatchingUp returns how much longer the process gets to read what has arrived during its last pause.
-// Nothing should time out before that.
-func (c *Clock) CatchingUp() time.Duration {
-	return max(time.Until(c.Resumed().Add(catchUp)), 0)
+// CatchingUp returns how much longer a process that has resumed at the given time gets to read what
+// has arrived during its pause. Nothing should time out before that.
+func CatchingUp(resumed time.Time) time.Duration {
+	return max(time.Until(resumed.Add(catchUp)), 0)
 }
 
 // realTime returns when Now will return t, unless the process pauses again.

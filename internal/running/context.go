@@ -27,7 +27,7 @@ func WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, c
 }
 
 // WithDeadline is like context.WithDeadline, but a deadline that passes during a pause takes effect
-// only after Clock.CatchingUp has ended.
+// only after the time of CatchingUp.
 func WithDeadline(ctx context.Context, deadline time.Time) (context.Context, context.CancelFunc) {
 	clock, _ := ctx.Value(clockKey{}).(*Clock)
 	if clock == nil || !time.Now().Before(deadline) {
@@ -67,7 +67,7 @@ func (c *expiringContext) expireIfDue() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	left := max(time.Until(c.deadline()), c.clock.CatchingUp())
+	left := max(time.Until(c.deadline()), CatchingUp(c.clock.Resumed()))
 	if left > 0 && c.ending.Err() == nil {
 		c.timer.Reset(left)
 		return

@@ -44,15 +44,16 @@ func Define(reg *storage.Registry, agents *agent.Commands) *Commands {
 	}
 }
 
-// Options configure a Reconciler. Store, Commands, QueueCommands and Logger are required.
+// Options configure a Reconciler. All fields but Grace, Now and OwnSession are required.
 type Options struct {
 	Store         storage.Store
 	Commands      *Commands
 	QueueCommands *queue.Commands
 	// Grace is how long after its deadline a leased run is left to its worker; 0 means 15 s.
 	Grace time.Duration
-	// Clock knows the pauses of this process; nil means that there are none.
-	Clock *running.Clock
+	// Resumed returns the end of this process's last pause, and Now a time that stands still during
+	// pauses (package running).
+	Resumed, Now func() time.Time
 	// OwnSession is queue.Sessions.Renews of this process.
 	OwnSession func(sessionID string) bool
 	Logger     *zap.Logger
@@ -67,7 +68,7 @@ type Reconciler struct {
 	commands *Commands
 	expirer  *queue.SessionExpirer
 	graceMS  int64
-	clock    *running.Clock
+	resumed  func() time.Time
 	log      *zap.Logger
 
 	sessions, deadlines *leader.Task
@@ -79,7 +80,7 @@ func New(o Options) *Reconciler {
 	if o.Grace <= 0 {
 		o.Grace = defaultGrace
 	}
-	r := &Reconciler{store: o.Store, commands: o.Commands, graceMS: o.Grace.Milliseconds(), clock: o.Clock, log: o.Logger}
+	r := &Reconciler{store: o.Store, commands: o.Commands, graceMS: o.Grace.Milliseconds(), resumed: o.Resumed, log: o.Logger}
 	start := func(task leader.Options) *leader.Task {
 		task.Store, task.Logger = o.Store, o.Logger
 		return leader.Start(task)
@@ -91,7 +92,7 @@ func New(o Options) *Reconciler {
 	start(leader.Options{Name: "inbound_notes", Pass: r.DeleteExpiredNotes}) // it watches nothing, so there is nothing to close
 	r.expirer = queue.NewSessionExpirer(queue.ExpirerOptions{
 		Store: o.Store, Commands: o.QueueCommands, Logger: o.Logger, Changed: r.sessions.Wake,
-		Own: o.OwnSession, Now: o.Clock.Now,
+		Own: o.OwnSession, Now: o.Now,
 	})
 	return r
 }
@@ -161,7 +162,7 @@ const deadlinesPerTenant = 8
 
 // enforceDeadlines handles one batch of runs whose entry in the deadline index is due.
 func (r *Reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error) {
-	if wait := r.clock.CatchingUp(); wait > 0 { // a result that arrived during a pause comes before its deadline
+	if wait := running.CatchingUp(r.resumed()); wait > 0 { // a result that arrived during a pause comes first
 		return wait, nil
 	}
 	if !r.restored.Load() {
@@ -186,7 +187,7 @@ func (r *Reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error
 
 // Overrun handles the entries of the deadline index that have these keys.
 func (r *Reconciler) Overrun(ctx context.Context, keys []string) (leader.Outcome, error) {
-	listening := max(r.deadlines.Began().UnixMilli(), r.clock.Resumed().UnixMilli())
+	listening := max(r.deadlines.Began().UnixMilli(), r.resumed().UnixMilli())
 	answer, _, err := r.commands.overrun.Do(ctx, r.store, "", overrunArgs{
 		Keys: keys, EventIDs: service.NewEventIDs(len(keys)),
 		Grace: service.Grace{GraceMS: r.graceMS, ListeningMS: listening},

@@ -25,7 +25,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/agent/run/trend"
-	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -88,7 +87,8 @@ type Options struct {
 	CheckValue  func(schema, value json.RawMessage) error
 	StillServed func(ctx context.Context, a *run.Assignment, c run.QueuedCall) (bool, error)
 	Grace       time.Duration
-	Clock       *running.Clock // nil means that this process never pauses
+	Resumed     func() time.Time // nil means that this process never pauses
+	Now         func() time.Time
 	OwnSession  func(sessionID string) bool
 	Logger      *zap.Logger
 }
@@ -113,6 +113,9 @@ type Parts struct {
 // New connects the parts and registers their leader tasks with the store, which must not have been started.
 func New(o Options) *Parts {
 	c, log := o.Commands, cmp.Or(o.Logger, zap.NewNop())
+	if o.Resumed == nil {
+		o.Resumed = func() time.Time { return time.Time{} }
+	}
 	screener := outbound.NewScreener(outbound.ScreenerOptions{
 		Store: o.Store, Tenants: c.tenants, Agents: c.agents, ClusterID: o.ClusterID, Rulesets: o.Rulesets, Files: o.Files,
 	})
@@ -127,8 +130,7 @@ func New(o Options) *Parts {
 		Principals: o.Principals, Peerings: o.Peerings, Checks: o.Checks, Logger: log,
 	})
 	p.ToolQueue = toolqueue.New(toolqueue.Options{
-		Store: o.Store, Commands: c.toolQueue, Runs: p.Service, StillServed: o.StillServed,
-		Resumed: o.Clock.Resumed, Logger: log,
+		Store: o.Store, Commands: c.toolQueue, Runs: p.Service, StillServed: o.StillServed, Resumed: o.Resumed, Logger: log,
 	})
 	p.Outbound = outbound.New(outbound.Options{
 		Commands: c.Outbound, Runs: p.Service, Screener: screener, Organization: o.Organization,
@@ -144,7 +146,7 @@ func New(o Options) *Parts {
 	p.Replay = replay.New(o.Store, c.agents, p.Service)
 	p.Reconciler = reconcile.New(reconcile.Options{
 		Store: o.Store, Commands: c.Reconcile, QueueCommands: o.QueueCommands, Grace: o.Grace,
-		Clock: o.Clock, OwnSession: o.OwnSession, Logger: log,
+		Resumed: o.Resumed, Now: o.Now, OwnSession: o.OwnSession, Logger: log,
 	})
 	p.Reviewer = reconcile.NewReviewer(o.Store, c.Reconcile, p.Service, o.Peerings, log)
 	p.Trends = trend.NewCounter(o.Store, c.trend, log)
