@@ -142,6 +142,10 @@ func (c *call) writeError(err error) int {
 			b.Type = "insufficient_quota" // by which frameworks tell it from a rate limit
 		}
 	}
+	if f.ResponseTooLarge() { // SDKs repeat every 503, and each attempt is paid
+		h.Del("Retry-After")
+		h.Set("X-Should-Retry", "false")
+	}
 	if b.Code == fault.Unauthorized {
 		h.Set("WWW-Authenticate", c.challenge())
 	}

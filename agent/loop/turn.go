@@ -245,7 +245,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		body.RetryInMS = new(int64)
 	case answerDiscarded(body.Error), filledContext(body), s.withdrawSuspects(body):
 		body.RetryInMS = new(int64)
-	case !err.Code.Retryable() || lastAttempt:
+	case !err.Code.Retryable() || err.ResponseTooLarge() || lastAttempt:
 	default:
 		if pause := s.retryIn(in, err); in.Now.Add(pause).Before(s.plan.Deadline) {
 			body.RetryInMS = new(untilRecheck(pause, in.Err).Milliseconds())

@@ -122,13 +122,19 @@ type embedUsage struct {
 	TotalTokens  int64 `json:"total_tokens"`
 }
 
+// numberSize is ample room for one number of a vector in JSON, in bytes.
+const numberSize = 16
+
 // Whole implements api.OpenAIEmbed.
 func (e *Embed) Whole(r *model.EmbedResult, a api.AnswerInfo) []byte {
 	data := make([]embedding, len(r.Vectors))
+	numbers := 0
 	for i, v := range r.Vectors {
+		numbers += len(v)
 		data[i] = embedding{Object: "embedding", Index: i, Embedding: api.EncodeVector(v, e.format)}
 	}
-	return rawjson.MustMarshal(struct {
+
+	return rawjson.MustMarshalSized(numbers*numberSize, struct {
 		Object string      `json:"object"`
 		Data   []embedding `json:"data"`
 		Model  string      `json:"model"`

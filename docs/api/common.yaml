@@ -503,7 +503,7 @@ components:
       properties:
         code: {$ref: "#/components/schemas/ErrorCode"}
         message: {type: string, description: "What happened, and what to do next."}
-        retryable: {type: boolean, description: "Whether the same request may succeed later. Never true with `details.outcome: unknown`."}
+        retryable: {type: boolean, description: "Whether the same request may succeed later. Never true with `details.outcome: unknown` or `details.response_too_large`."}
         details: {type: object, additionalProperties: true, description: "`outcome: unknown`: the action may have had its effect; check first whether it did."}
         type: {type: string, description: "Paths in OpenAI's or Anthropic's format only: the kind of error as their clients know it."}
         param: {type: string, nullable: true, description: "Paths in OpenAI's or Anthropic's format only: the field at fault."}

@@ -116,9 +116,18 @@ func (e *Error) Unknown() *Error { return e.With("outcome", "unknown") }
 // Uncertain reports whether the action may have had its effect; see Unknown.
 func (e *Error) Uncertain() bool { return e.Details["outcome"] == "unknown" }
 
-// Retryable reports whether the same request may be sent again unchanged: its code allows that, and the failed one has had no
-// effect.
-func (e *Error) Retryable() bool { return e.Code.Retryable() && !e.Uncertain() }
+// TooLarge records that a service has done its work, but that its response exceeded a limit of the
+// node. The error is then never Retryable.
+func (e *Error) TooLarge() *Error { return e.With("response_too_large", true) }
+
+// ResponseTooLarge reports whether TooLarge was called.
+func (e *Error) ResponseTooLarge() bool { return e.Details["response_too_large"] == true }
+
+// Retryable reports whether the same request may be sent again unchanged: its code allows that, the
+// failed one has had no effect, and its response wasn't too large.
+func (e *Error) Retryable() bool {
+	return e.Code.Retryable() && !e.Uncertain() && !e.ResponseTooLarge()
+}
 
 // After sets RetryAfter and returns the same error.
 func (e *Error) After(d time.Duration) *Error {

@@ -133,7 +133,7 @@ func (f *format) chat(t *testing.T, chunk string, n int, sink func(model.Delta) 
 	return p.Chat(t.Context(), "m", modeltest.Say("hi"), sink)
 }
 
-// With reflection, a chunk takes several times as many allocations.
+// A node decodes one chunk for each token of each streamed answer.
 func TestChunk_Allocations(t *testing.T) {
 	const chunks = 500
 	for _, f := range formats {
@@ -151,8 +151,7 @@ func TestChunk_Allocations(t *testing.T) {
 	}
 }
 
-// A chunk means the same to the scanner as to encoding/json, which an unknown name in upper case
-// selects.
+// A chunk means the same when it is so long that its values are counted.
 func FuzzChunk(f *testing.F) {
 	irregular := [][2]string{
 		{"", ""},
@@ -197,8 +196,8 @@ func FuzzChunk(f *testing.F) {
 			}
 			return generatedID.ReplaceAllString(seen, "ID")
 		}
-		if diff := cmp.Diff(read(`{"Unknown":0,`+chunk[1:]), read(chunk)); diff != "" {
-			t.Errorf("%s (-encoding/json +scanner):\n%s", chunk, diff)
+		if diff := cmp.Diff(read(chunk), read("{"+strings.Repeat(" ", 20<<10)+chunk[1:])); diff != "" {
+			t.Errorf("%s (-short +long):\n%s", chunk, diff)
 		}
 	})
 }

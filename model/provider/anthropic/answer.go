@@ -66,7 +66,9 @@ func (a *answer) read(resp *transport.Response) error {
 		if err != nil {
 			return err
 		}
-		if err := transport.DecodeChunk(resp, frame.Data, &e); err != nil {
+
+		e = event{}
+		if err := resp.DecodeChunk(frame.Data, &e); err != nil {
 			return err
 		}
 		if done, err := a.add(&e); err != nil {
@@ -228,46 +230,8 @@ func (u *usage) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// Scan implements transport.Scannable.
-func (e *event) Scan(s *transport.Scanner) {
-	*e = event{}
-	for name := range s.Members() {
-		switch string(name) {
-		case "type":
-			e.Type = s.Text()
-		case "delta":
-			e.scanDelta(s)
-		case "content_block":
-			e.ContentBlock = s.Raw()
-		case "message":
-			s.Decode(&e.Message)
-		case "usage":
-			s.Decode(&e.Usage)
-		case "error":
-			s.Decode(&e.Error)
-		default:
-			s.Skip(name)
-		}
-	}
-}
-
-func (e *event) scanDelta(s *transport.Scanner) {
-	for name := range s.Members() {
-		switch string(name) {
-		case "text":
-			e.Delta.Text = s.Text()
-		case "thinking":
-			e.Delta.Thinking = s.Text()
-		case "signature":
-			e.Delta.Signature = s.Text()
-		case "partial_json":
-			e.Delta.PartialJSON = s.Text()
-		case "stop_reason":
-			e.Delta.StopReason = s.Text()
-		case "stop_sequence":
-			e.Delta.Sequence = s.Text()
-		default:
-			s.Skip(name)
-		}
-	}
+// Size implements transport.Chunk.
+func (e *event) Size() int {
+	d := &e.Delta
+	return len(e.ContentBlock) + len(d.Text) + len(d.Thinking) + len(d.Signature) + len(d.PartialJSON)
 }

@@ -1,9 +1,11 @@
 package bedrock
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
@@ -40,9 +42,20 @@ type reasoningDelta struct {
 type answer struct {
 	turns.Answer
 	client *transport.Client
-	open   reasoning // reasoning that is being received
+	open   openReasoning
 	stop   string
 	usage  *usage
+}
+
+// openReasoning is reasoning that is being received.
+type openReasoning struct{ text, signature, redacted strings.Builder }
+
+// think adds a piece of reasoning.
+func (a *answer) think(d reasoningDelta) error {
+	a.open.text.WriteString(d.Text)
+	a.open.signature.WriteString(d.Signature)
+	a.open.redacted.WriteString(d.Redacted)
+	return a.Reasoning(d.Text)
 }
 
 // readWhole reads an answer in one piece.
@@ -70,10 +83,8 @@ func (a *answer) readWhole(resp *transport.Response) error {
 				err = a.Arguments(string(b.ToolUse.Input))
 			}
 		case b.Reasoning != nil:
-			a.open = *b.Reasoning
-			if b.Reasoning.Text != nil {
-				err = a.Reasoning(b.Reasoning.Text.Text)
-			}
+			text := cmp.Or(b.Reasoning.Text, &reasoningText{})
+			err = a.think(reasoningDelta{Text: text.Text, Signature: text.Signature, Redacted: b.Reasoning.Redacted})
 		default:
 			err = a.Text(b.Text)
 		}
@@ -102,7 +113,9 @@ func (a *answer) readStream(resp *transport.Response) error {
 		case err != nil:
 			return err
 		}
-		if err := transport.DecodeChunk(resp, f.payload, &e); err != nil {
+
+		e = event{}
+		if err := resp.DecodeChunk(f.payload, &e); err != nil {
 			return err
 		}
 		if kind := f.headers[":message-type"]; kind != "event" {
@@ -127,13 +140,7 @@ func (a *answer) add(kind string, e *event) error {
 		case d.ToolUse != nil:
 			return a.Arguments(d.ToolUse.Input)
 		case d.Reasoning != nil:
-			if a.open.Text == nil {
-				a.open.Text = &reasoningText{}
-			}
-			a.open.Text.Text += d.Reasoning.Text
-			a.open.Text.Signature += d.Reasoning.Signature
-			a.open.Redacted += d.Reasoning.Redacted
-			return a.Reasoning(d.Reasoning.Text)
+			return a.think(*d.Reasoning)
 		}
 		return a.Text(d.Text)
 	case "contentBlockStop":
@@ -148,19 +155,21 @@ func (a *answer) add(kind string, e *event) error {
 
 // end completes the latest block.
 func (a *answer) end() error {
-	own := a.open
-	if a.open = (reasoning{}); own.Redacted != "" {
-		own.Text = nil
+	own := reasoning{Redacted: a.open.redacted.String()}
+	if own.Redacted == "" && a.open.signature.Len() > 0 { // without a signature, no model wants it back
+		own.Text = &reasoningText{Text: a.open.text.String(), Signature: a.open.signature.String()}
 	}
-	if own.Redacted != "" || own.Text != nil && own.Text.Signature != "" { // without a signature, no model wants it back
-		raw, err := json.Marshal(block{Reasoning: &own})
-		if err != nil {
-			return err
-		}
-		return a.Own(raw)
+	a.open = openReasoning{}
+	if own == (reasoning{}) {
+		a.EndText()
+		return nil
 	}
-	a.EndText()
-	return nil
+
+	raw, err := json.Marshal(block{Reasoning: &own})
+	if err != nil {
+		return err
+	}
+	return a.Own(raw)
 }
 
 // judge returns an error if the end reason means that the model failed.
@@ -210,45 +219,14 @@ func (u *usage) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// Scan implements transport.Scannable, for the events that continue a block.
-func (e *event) Scan(s *transport.Scanner) {
-	*e = event{}
-	for name := range s.Members() {
-		switch string(name) {
-		case "contentBlockIndex":
-			e.Index = s.Int()
-		case "delta":
-			e.scanDelta(s)
-		case "p": // padding
-			s.Skip(name)
-		default:
-			s.Fail()
-		}
+// Size implements transport.Chunk.
+func (e *event) Size() int {
+	size := len(e.Delta.Text)
+	if use := e.Delta.ToolUse; use != nil {
+		size += len(use.Input)
 	}
-}
-
-func (e *event) scanDelta(s *transport.Scanner) {
-	for name := range s.Members() {
-		switch {
-		case string(name) == "text":
-			e.Delta.Text = s.Text()
-		case string(name) == "toolUse" && !s.Null():
-			e.Delta.ToolUse = &toolDelta{Input: scanOnly(s, "input")}
-		case string(name) == "reasoningContent" && !s.Null():
-			e.Delta.Reasoning = &reasoningDelta{Text: scanOnly(s, "text")}
-		default:
-			s.Fail()
-		}
+	if r := e.Delta.Reasoning; r != nil {
+		size += len(r.Text) + len(r.Signature) + len(r.Redacted)
 	}
-}
-
-// scanOnly reads an object whose only member is a string with the given name.
-func scanOnly(s *transport.Scanner, only string) (text string) {
-	for name := range s.Members() {
-		if string(name) != only {
-			s.Fail()
-		}
-		text = s.Text()
-	}
-	return text
+	return size
 }

@@ -36,9 +36,6 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 	if err != nil {
 		return nil, err
 	}
-	if len(resp.Vectors) != len(req.Texts) {
-		return nil, p.client.Odd("the wrong number of embeddings")
-	}
 	for _, v := range resp.Vectors {
 		if len(v) == 0 {
 			return nil, p.client.Odd("an empty embedding")
@@ -59,7 +56,7 @@ func (p *Provider) embedTitan(ctx context.Context, path string, req *model.Embed
 			Embedding []float32   `json:"embedding"`
 			Tokens    turns.Count `json:"inputTextTokenCount"`
 		}
-		if err := p.client.JSON(ctx, transport.Request{Path: path, Body: body}, &answer); err != nil {
+		if err := p.client.Embeddings(ctx, transport.Request{Path: path, Body: body}, &answer); err != nil {
 			return nil, err
 		}
 		resp.Vectors = append(resp.Vectors, answer.Embedding)
@@ -84,8 +81,11 @@ func (p *Provider) embedCohere(ctx context.Context, path string, req *model.Embe
 		var answer struct {
 			Embeddings [][]float32 `json:"embeddings"`
 		}
-		if err := p.client.JSON(ctx, transport.Request{Path: path, Body: body}, &answer); err != nil {
+		if err := p.client.Embeddings(ctx, transport.Request{Path: path, Body: body}, &answer); err != nil {
 			return nil, err
+		}
+		if len(answer.Embeddings) != len(body.Texts) {
+			return nil, p.client.Odd("the wrong number of embeddings")
 		}
 		resp.Vectors = append(resp.Vectors, answer.Embeddings...)
 	}

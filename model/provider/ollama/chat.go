@@ -96,7 +96,9 @@ func (a *answer) read(resp *transport.Response) error {
 		if err != nil {
 			return err
 		}
-		if err := transport.DecodeChunk(resp, line, &next); err != nil {
+
+		next = piece{}
+		if err := resp.DecodeChunk(line, &next); err != nil {
 			return err
 		}
 		if next.Error != "" {
@@ -171,38 +173,11 @@ func explain(r *transport.Refusal) transport.Failure {
 	return f
 }
 
-// Scan implements transport.Scannable.
-func (p *piece) Scan(s *transport.Scanner) {
-	*p = piece{}
-	for name := range s.Members() {
-		switch string(name) {
-		case "message":
-			p.Message.scan(s)
-		case "done":
-			p.Done = s.Bool()
-		case "done_reason", "prompt_eval_count", "eval_count", "error": // only in the last line
-			s.Fail()
-		default:
-			s.Skip(name)
-		}
+// Size implements transport.Chunk.
+func (p *piece) Size() int {
+	size := len(p.Message.Content) + len(p.Message.Thinking)
+	for _, c := range p.Message.ToolCalls {
+		size += len(c.Function.Arguments)
 	}
-}
-
-func (m *message) scan(s *transport.Scanner) {
-	for name := range s.Members() {
-		switch string(name) {
-		case "role":
-			m.Role = s.Text()
-		case "content":
-			m.Content = s.Text()
-		case "thinking":
-			m.Thinking = s.Text()
-		case "images", "tool_calls", "tool_name", "tool_call_id":
-			if !s.Null() {
-				s.Fail()
-			}
-		default:
-			s.Skip(name)
-		}
-	}
+	return size
 }

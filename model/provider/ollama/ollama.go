@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/transport"
@@ -109,7 +110,7 @@ func (p *Provider) Models(ctx context.Context) ([]model.Info, error) {
 			defer func() { <-places }()
 			d := p.describe(ctx, t)
 			described[i] = d
-			list[i] = model.Info{Model: t.Model, OwnedBy: "ollama", Capabilities: d.capabilities(t.Model), ContextWindowTokens: d.context(), UnsupportedInputs: d.unsupported()}
+			list[i] = model.Info{Model: t.Model, OwnedBy: "ollama", Capabilities: d.capabilities(t.Model), ContextWindowTokens: d.context, UnsupportedInputs: d.unsupported()}
 			if !t.ModifiedAt.IsZero() {
 				list[i].Created = t.ModifiedAt.Unix()
 			}
@@ -132,18 +133,38 @@ func (p *Provider) learnContexts(list []model.Info, described map[string]descrip
 	contexts := make(map[string]contextSizes, len(list))
 	for i := range list {
 		name := list[i].Model
-		contexts[name] = contextSizes{own: described[name].ownContext(), limit: list[i].ContextWindowTokens}
+		contexts[name] = contextSizes{own: described[name].ownContext, limit: list[i].ContextWindowTokens}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.contexts = contexts
 }
 
-// description is what the server says about a model.
+// shownModel is what the server says about a model.
+type shownModel struct {
+	Capabilities []string               `json:"capabilities"`
+	ModelInfo    map[string]turns.Count `json:"model_info"`
+	Parameters   string                 `json:"parameters"` // a name and a value on each line
+}
+
+// description is the little of a shownModel that the node keeps.
 type description struct {
-	Capabilities []string       `json:"capabilities"`
-	ModelInfo    map[string]any `json:"model_info"`
-	Parameters   string         `json:"parameters"` // a name and a value on each line
+	Capabilities        []string
+	context, ownContext int64
+}
+
+// Limits on the capabilities of one model.
+const (
+	maxCapabilities   = 32
+	maxCapabilityName = 64
+)
+
+func (m *shownModel) description() description {
+	d := description{context: m.context(), ownContext: m.ownContext()}
+	for _, name := range m.Capabilities[:min(len(m.Capabilities), maxCapabilities)] {
+		d.Capabilities = append(d.Capabilities, strings.Clone(truncate.Text(name, maxCapabilityName)))
+	}
+	return d
 }
 
 // rank is 0 for a model that can use tools, and 1 for others.
@@ -155,8 +176,8 @@ func (d description) rank() int {
 }
 
 // ownContext returns the model's parameter num_ctx, or 0 if it has none.
-func (d description) ownContext() int64 {
-	for line := range strings.Lines(d.Parameters) {
+func (m *shownModel) ownContext() int64 {
+	for line := range strings.Lines(m.Parameters) {
 		if fields := strings.Fields(line); len(fields) == 2 && fields[0] == "num_ctx" {
 			if n, err := strconv.ParseFloat(fields[1], 64); err == nil && n >= 1 && n < 1<<40 { // large ones have an exponent
 				return int64(n)
@@ -175,9 +196,14 @@ func (p *Provider) describe(ctx context.Context, t tag) description {
 	if known && t.Digest != "" {
 		return d
 	}
-	if p.client.JSON(ctx, transport.Request{Path: "/api/show", Body: map[string]string{"model": t.Model}, Patience: listPatience}, &d) != nil {
+
+	var shown shownModel
+	request := transport.Request{Path: "/api/show", Body: map[string]string{"model": t.Model}, Patience: listPatience}
+	if p.client.JSON(ctx, request, &shown) != nil {
 		return description{}
 	}
+	d = shown.description()
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.shown) >= maxModels {
@@ -188,9 +214,9 @@ func (p *Provider) describe(ctx context.Context, t tag) description {
 }
 
 // context returns the longest context that the model was made for, 0 if it isn't known. The field's name begins with the architecture.
-func (d description) context() int64 {
-	for name, value := range d.ModelInfo {
-		if n, ok := value.(float64); ok && strings.HasSuffix(name, ".context_length") && n > 0 && n < 1<<40 {
+func (m *shownModel) context() int64 {
+	for name, n := range m.ModelInfo {
+		if strings.HasSuffix(name, ".context_length") && n > 0 {
 			return int64(n)
 		}
 	}
@@ -236,7 +262,7 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 		Embeddings [][]float32 `json:"embeddings"`
 		Input      turns.Count `json:"prompt_eval_count"`
 	}
-	if err := p.client.JSON(ctx, transport.Request{Path: "/api/embed", Body: body}, &answer); err != nil {
+	if err := p.client.Embeddings(ctx, transport.Request{Path: "/api/embed", Body: body}, &answer); err != nil {
 		return nil, err
 	}
 	if len(answer.Embeddings) != len(req.Texts) || slices.ContainsFunc(answer.Embeddings, func(v []float32) bool { return len(v) == 0 }) {

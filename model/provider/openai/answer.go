@@ -3,11 +3,15 @@ package openai
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/transport"
@@ -21,15 +25,24 @@ type content struct {
 	parts    []json.RawMessage // those with thoughts, as they came
 }
 
+// maxPartValues is the maximum number of JSON values in a content that is a list of parts.
+const maxPartValues = 50_000
+
 // UnmarshalJSON implements json.Unmarshaler.
 func (c *content) UnmarshalJSON(raw []byte) error {
-	if !bytes.HasPrefix(raw, []byte("[")) {
-		return json.Unmarshal(raw, &c.text)
+	if raw[0] != '[' {
+		return decodeString(raw, &c.text)
 	}
+	if rawjson.CountValues(raw, maxPartValues) > maxPartValues {
+		return transport.ErrTooManyValues
+	}
+
 	var parts []json.RawMessage
 	if err := json.Unmarshal(raw, &parts); err != nil {
 		return err
 	}
+
+	var text, thoughts strings.Builder
 	for _, raw := range parts {
 		var part struct {
 			Type     string
@@ -39,15 +52,36 @@ func (c *content) UnmarshalJSON(raw []byte) error {
 		if err := json.Unmarshal(raw, &part); err != nil {
 			return err
 		}
-		c.text += part.Text
+		text.WriteString(part.Text)
 		if part.Type == thinkingParts {
 			c.parts = append(c.parts, raw)
 		}
 		for _, t := range part.Thinking {
-			c.thoughts += t.Text
+			thoughts.WriteString(t.Text)
 		}
 	}
+	c.text = text.String()
+	c.thoughts = thoughts.String()
 	return nil
+}
+
+// decodeString decodes a valid JSON value, which must be a string or null.
+func decodeString(raw []byte, s *string) error {
+	switch raw[0] {
+	case '"':
+		*s = unquote(raw)
+		return nil
+	case 'n':
+		return nil
+	}
+	return errors.New("openai: expected a string")
+}
+
+// unquote returns the value of a JSON string, with U+FFFD in the place of invalid UTF-8.
+func unquote(raw []byte) string {
+	var short [64]byte
+	text, _ := jsontext.AppendUnquote(short[:0], raw) // it reports only what it has replaced
+	return string(text)
 }
 
 type receivedCall struct {
@@ -58,16 +92,7 @@ type receivedCall struct {
 		Arguments arguments `json:"arguments"`
 	} `json:"function"`
 
-	more Members
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (c *receivedCall) UnmarshalJSON(raw []byte) error {
-	type plain receivedCall
-	if err := json.Unmarshal(raw, (*plain)(c)); err != nil {
-		return err
-	}
-	return json.Unmarshal(raw, &c.more)
+	More Members `json:",embed"`
 }
 
 // arguments are JSON in a string; some servers send the object itself.
@@ -79,7 +104,7 @@ func (a *arguments) UnmarshalJSON(raw []byte) error {
 		*a = arguments(raw)
 		return nil
 	}
-	return json.Unmarshal(raw, (*string)(a))
+	return decodeString(raw, (*string)(a))
 }
 
 // text is a string; a service may have anything else under the same name.
@@ -87,41 +112,51 @@ type text string
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (t *text) UnmarshalJSON(raw []byte) error {
-	if raw[0] != '"' {
-		return nil
+	if raw[0] == '"' {
+		*t = text(unquote(raw))
 	}
-	return json.Unmarshal(raw, (*string)(t))
+	return nil
 }
 
 // message is an answer, or one part of a streamed answer.
 type message struct {
-	Content          content        `json:"content"`
-	Refusal          content        `json:"refusal"`
-	ReasoningContent text           `json:"reasoning_content"`
-	Reasoning        text           `json:"reasoning"`
-	ToolCalls        []receivedCall `json:"tool_calls"`
+	Content   content        `json:"content"`
+	Refusal   content        `json:"refusal"`
+	ToolCalls []receivedCall `json:"tool_calls"`
 
-	more Members
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (m *message) UnmarshalJSON(raw []byte) error {
-	type plain message
-	if err := json.Unmarshal(raw, (*plain)(m)); err != nil {
-		return err
-	}
-	return json.Unmarshal(raw, &m.more)
+	More Members `json:",embed"`
 }
 
 // thoughts returns what the model thinks, as readers see it.
 func (m *message) thoughts() string {
-	switch {
-	case m.ReasoningContent != "":
-		return string(m.ReasoningContent)
-	case m.Reasoning != "":
-		return string(m.Reasoning)
+	for _, name := range []string{reasoningContent, reasoning} {
+		raw := m.More[name]
+		if len(raw) > len(`""`) && raw[0] == '"' {
+			return unquote(raw)
+		}
 	}
 	return m.Content.thoughts
+}
+
+// kept returns the JSON values of a message that become part of the service's state.
+func (m *message) kept() []json.RawMessage {
+	values := m.More.appendExtra(slices.Clip(m.Content.parts))
+	for i := range m.ToolCalls {
+		values = m.ToolCalls[i].More.appendExtra(values)
+	}
+	return values
+}
+
+// size returns about how many bytes the message adds to an answer.
+func (m *message) size() int {
+	size := len(m.Content.text) + len(m.Content.thoughts) + len(m.Refusal.text)
+	for i := range m.ToolCalls {
+		size += len(m.ToolCalls[i].Function.Arguments)
+	}
+	for _, value := range m.kept() {
+		size += len(value)
+	}
+	return size
 }
 
 // empty reports whether a message has no text, thoughts or tool calls.
@@ -148,6 +183,14 @@ type chatAnswer struct {
 	Code  json.RawMessage `json:"code"` // of an error that is only a text
 }
 
+// Size implements transport.Chunk.
+func (a *chatAnswer) Size() (size int) {
+	for i := range a.Choices {
+		size += a.Choices[i].Message.size() + a.Choices[i].Delta.size()
+	}
+	return size
+}
+
 // builder assembles an answer.
 type builder struct {
 	d        *dialect
@@ -168,6 +211,7 @@ type builder struct {
 	finish   string
 	native   string
 	usage    *usage
+	limit    stateLimit
 }
 
 // maxCalls is the maximum number of tool calls in one answer.
@@ -177,7 +221,7 @@ const maxCalls = 128
 func (b *builder) add(m *message, whole bool) []model.ToolCallDelta {
 	b.thoughts.WriteString(m.thoughts())
 	b.parts = append(b.parts, m.Content.parts...)
-	b.more.add(m.more)
+	b.more.add(m.More)
 	b.refused = b.refused || m.Refusal.text != ""
 	var pieces []model.ToolCallDelta
 	for i := range m.ToolCalls {
@@ -206,7 +250,7 @@ func (b *builder) add(m *message, whole bool) []model.ToolCallDelta {
 			piece.ID, piece.Name = call.ID, call.Name
 		}
 		call.Arguments = append(call.Arguments, c.Function.Arguments...)
-		b.callMore[at].add(c.more)
+		b.callMore[at].add(c.More)
 		pieces = append(pieces, piece)
 	}
 	return pieces
@@ -260,19 +304,19 @@ func (b *builder) state() *model.VendorState {
 	more := maps.Clone(b.more)
 	if len(b.parts) > 0 {
 		delete(more, thinkingParts)
-		more.add(Members{thinkingParts: encode([]json.RawMessage{joined("", b.parts)})})
+		more.add(Members{thinkingParts: encode([]json.RawMessage{joined("", b.parts, maxJoinDepth)})})
 	}
 	if b.d.thoughts == "" || more[reasoningDetails] != nil { // the latter have the text as well
 		delete(more, reasoning)
 		delete(more, reasoningContent)
 	}
-	s := State{Message: more.joined()}
+	s := State{Message: more.joined(maxJoinDepth)}
 	for i, more := range b.callMore {
 		if len(more) > 0 {
 			if s.Calls == nil {
 				s.Calls = map[string]Members{}
 			}
-			s.Calls[b.calls[i].ID] = more.joined()
+			s.Calls[b.calls[i].ID] = more.joined(maxJoinDepth)
 		}
 	}
 	return s.Vendor(b.d.name)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model/provider/transport"
 )
 
@@ -47,8 +48,15 @@ type wireError struct {
 // parseError reads the body of an error. What can't be read adds nothing to the status.
 func parseError(raw []byte) *apiError { return parseWithin(raw, 3) }
 
+// maxErrorValues is the maximum number of JSON values in an error that is read.
+const maxErrorValues = 10_000
+
 // parseWithin reads an error that may have others in it, up to a number of levels.
 func parseWithin(raw []byte, levels int) *apiError {
+	if rawjson.CountValues(raw, maxErrorValues) > maxErrorValues {
+		return &apiError{}
+	}
+
 	raw = bytes.TrimSpace(raw)
 	var list []json.RawMessage
 	if bytes.HasPrefix(raw, []byte("[")) && json.Unmarshal(raw, &list) == nil && len(list) > 0 {

@@ -18,6 +18,9 @@ import (
 // maxModels is how many models of a server the node lists.
 const maxModels = 2000
 
+// maxListed is how many entries of a list are read, which include those that the node can't use.
+const maxListed = 10 * maxModels
+
 // listPatience is how long to wait for a list of models, which needs no thinking.
 const listPatience = time.Minute
 
@@ -69,7 +72,7 @@ func (l *modelList) UnmarshalJSON(raw []byte) error {
 	if err := json.Unmarshal(raw, into); err != nil {
 		return err
 	}
-	for _, raw := range list {
+	for _, raw := range list[:min(len(list), maxListed)] {
 		var m listed
 		if json.Unmarshal(raw, &m) != nil {
 			var named struct{ ID string }

@@ -118,7 +118,7 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 		Usage *usage `json:"usage"`
 		Model text   `json:"model"`
 	}
-	if err := p.client.JSON(ctx, transport.Request{Path: "/embeddings", Body: body}, &answer); err != nil {
+	if err := p.client.Embeddings(ctx, transport.Request{Path: "/embeddings", Body: body}, &answer); err != nil {
 		return nil, err
 	}
 	resp := &model.EmbedResponse{Vectors: make([][]float32, len(req.Texts)), Usage: answer.Usage.ofEmbedding()}

@@ -46,7 +46,7 @@ var nothing = []string{"null", `""`, "[]", "{}"}
 func (m Members) Extra() Members {
 	var extra Members
 	for name, value := range m {
-		if slices.Contains(standard, name) || slices.Contains(nothing, string(value)) {
+		if !isExtra(name, value) {
 			continue
 		}
 		if extra == nil {
@@ -55,6 +55,20 @@ func (m Members) Extra() Members {
 		extra[name] = value
 	}
 	return extra
+}
+
+func isExtra(name string, value json.RawMessage) bool {
+	return !slices.Contains(standard, name) && !slices.Contains(nothing, string(value))
+}
+
+// appendExtra appends the values that Extra returns.
+func (m Members) appendExtra(values []json.RawMessage) []json.RawMessage {
+	for name, value := range m {
+		if isExtra(name, value) {
+			values = append(values, value)
+		}
+	}
+	return values
 }
 
 // Vendor returns the state as a part of a message, or nil if it is empty.
@@ -136,7 +150,10 @@ var standard = []string{
 type pieces map[string][]json.RawMessage
 
 func (p *pieces) add(more Members) {
-	for name, value := range more.Extra() {
+	for name, value := range more {
+		if !isExtra(name, value) {
+			continue
+		}
 		if *p == nil {
 			*p = pieces{}
 		}
@@ -144,13 +161,16 @@ func (p *pieces) add(more Members) {
 	}
 }
 
-func (p pieces) joined() Members {
+// maxJoinDepth is how many levels of objects and lists are joined. Each level copies all below it.
+const maxJoinDepth = 6
+
+func (p pieces) joined(depth int) Members {
 	var m Members
 	for name, list := range p {
 		if m == nil {
 			m = make(Members, len(p))
 		}
-		m[name] = joined(name, list)
+		m[name] = joined(name, list, depth)
 	}
 	return m
 }
@@ -159,8 +179,11 @@ func (p pieces) joined() Members {
 var whole = []string{"type", "id", "format", "signature", "thought_signature", "channel"}
 
 // joined puts the pieces of a value together: texts and lists continue, objects are merged, and of all else the last one counts.
-func joined(name string, list []json.RawMessage) json.RawMessage {
+func joined(name string, list []json.RawMessage, depth int) json.RawMessage {
 	last := list[len(list)-1]
+	if depth < 0 {
+		return last
+	}
 	if len(list) == 1 || slices.Contains(whole, name) || slices.ContainsFunc(list, func(v json.RawMessage) bool { return v[0] != last[0] }) {
 		return last
 	}
@@ -179,9 +202,9 @@ func joined(name string, list []json.RawMessage) json.RawMessage {
 				p[name] = append(p[name], value)
 			}
 		}
-		return encode(p.joined())
+		return encode(p.joined(depth - 1))
 	case '[':
-		return joinedLists(list)
+		return joinedLists(list, depth-1)
 	}
 	return last
 }
@@ -197,7 +220,7 @@ func joinedTexts(list []json.RawMessage) json.RawMessage {
 }
 
 // joinedLists joins items that continue each other, which have the same type and index.
-func joinedLists(lists []json.RawMessage) json.RawMessage {
+func joinedLists(lists []json.RawMessage, depth int) json.RawMessage {
 	type key struct {
 		Type  string
 		Index int
@@ -220,7 +243,7 @@ func joinedLists(lists []json.RawMessage) json.RawMessage {
 	}
 	whole := make([]json.RawMessage, len(items))
 	for i, list := range items {
-		whole[i] = joined("", list)
+		whole[i] = joined("", list, depth)
 	}
 	return encode(whole)
 }

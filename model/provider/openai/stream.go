@@ -117,7 +117,8 @@ func (p *Provider) whole(resp *transport.Response, b *builder, sink func(model.D
 		return err
 	}
 	var answer chatAnswer
-	if err := transport.DecodeChunk(resp, raw, &answer); err != nil {
+	b.limit.received = len(raw)
+	if err := resp.DecodeChunk(raw, &answer); err != nil {
 		return err
 	}
 	p.addBilling(&b.trace.Billing, answer.Model, answer.Usage)
@@ -152,7 +153,10 @@ func (p *Provider) stream(resp *transport.Response, b *builder, sink func(model.
 		if err != nil {
 			return err
 		}
-		if err := transport.DecodeChunk(resp, event.Data, &chunk); err != nil {
+
+		b.limit.received += len(event.Data)
+		chunk = chatAnswer{Choices: chunk.Choices[:0]}
+		if err := resp.DecodeChunk(event.Data, &chunk); err != nil {
 			return err
 		}
 		p.addBilling(&b.trace.Billing, chunk.Model, chunk.Usage)
@@ -211,6 +215,10 @@ func (b *builder) textOf(m *message) string {
 
 // pass adds a message, or a part of one, and passes it on.
 func (b *builder) pass(m *message, whole bool, sink func(model.Delta) error) error {
+	if !b.limit.admit(m) {
+		return b.client.TooLarge("a response with too many values")
+	}
+
 	said := b.textOf(m)
 	pieces := b.add(m, whole)
 	if text := m.thoughts(); text != "" && sink != nil {
@@ -225,6 +233,9 @@ func (b *builder) pass(m *message, whole bool, sink func(model.Delta) error) err
 		d := model.Delta{ToolCall: &pieces[i]}
 		if d.ToolCall.Name != "" && b.early {
 			if d.ToolCall.Early = true; d.ToolCall.Index == 0 || len(b.callMore[d.ToolCall.Index]) > 0 {
+				if !b.limit.admitJoin() {
+					return b.client.TooLarge("a response with too many parts")
+				}
 				d.Vendor = b.state()
 				b.passed = d.Vendor
 			}

@@ -37,6 +37,8 @@ type builder struct {
 
 	// unexplained says that the response has failed without an error.
 	unexplained bool
+	// passedState is limited by turns.MaxPassedState.
+	passedState int
 }
 
 // item is an output item as far as it has arrived.
@@ -107,7 +109,13 @@ func (b *builder) push(d model.Delta) error {
 		return nil
 	}
 	if b.begun = true; b.unsent && d.Reasoning == "" {
+		if b.passedState > turns.MaxPassedState {
+			return b.odd("a response with too many parts")
+		}
 		d.Vendor, b.unsent = state(b.items), false
+		if d.Vendor != nil {
+			b.passedState += len(d.Vendor.Data)
+		}
 	}
 	return b.sink(d)
 }
@@ -223,10 +231,12 @@ func (b *builder) complete(it *item, out *outputItem) error {
 }
 
 func texts(parts []outputPart) (list []string) {
+	listed := make(map[string]bool)
 	for _, p := range parts {
-		repeated := p.Refusal != "" && slices.Contains(list, p.Refusal) // another node sends it as a text too
+		repeated := listed[p.Refusal] // another node sends it as a text too
 		if text := p.Text + p.Refusal; text != "" && !repeated {
 			list = append(list, text)
+			listed[text] = true
 		}
 	}
 	return list

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/model"
@@ -51,7 +52,6 @@ type event struct {
 	ItemID       string          `json:"item_id"`
 	Item         outputItem      `json:"item"`
 	Delta        json.RawMessage `json:"delta"`
-	Response     json.RawMessage `json:"response"`
 	Error        json.RawMessage `json:"error"`
 }
 
@@ -68,7 +68,6 @@ func (b *builder) readWhole(resp *transport.Response) error {
 
 func (b *builder) readStream(resp *transport.Response) error {
 	resp.AllowLargeEvents() // the first and the last event repeat the tools, the last one the output too
-	var e event
 	for b.finish == "" {
 		frame, err := resp.Event()
 		if errors.Is(err, io.EOF) || err == nil && string(frame.Data) == "[DONE]" {
@@ -77,14 +76,16 @@ func (b *builder) readStream(resp *transport.Response) error {
 		if err != nil {
 			return err
 		}
-		if err := transport.DecodeChunk(resp, frame.Data, &e); err != nil {
+
+		var e event
+		if err := resp.DecodeChunk(frame.Data, &e); err != nil {
 			return err
 		}
 		if e.isFailure() {
 			return b.failure(frame.Data, e.Error)
 		}
 
-		err = b.apply(resp, &e)
+		err = b.apply(resp, &e, frame.Data)
 		if err != nil && b.unexplained {
 			return cmp.Or(b.laterFailure(resp), err)
 		}
@@ -99,13 +100,14 @@ func (b *builder) readStream(resp *transport.Response) error {
 // laterFailure returns the failure in the rest of a stream, or nil. Azure may name the cause of a
 // failed response only in a further event.
 func (b *builder) laterFailure(resp *transport.Response) error {
-	var e event
 	for {
 		frame, err := resp.Event()
 		if err != nil || string(frame.Data) == "[DONE]" {
 			return nil
 		}
-		if transport.DecodeChunk(resp, frame.Data, &e) != nil {
+
+		var e event
+		if resp.DecodeChunk(frame.Data, &e) != nil {
 			return nil
 		}
 		if e.isFailure() {
@@ -116,13 +118,13 @@ func (b *builder) laterFailure(resp *transport.Response) error {
 
 func (e *event) isFailure() bool { return e.Type == "error" || present(e.Error) }
 
-// apply adds an event to the answer. Unknown events are ignored.
-func (b *builder) apply(resp *transport.Response, e *event) error {
+// apply adds an event, which was decoded from data, to the answer. Unknown events are ignored.
+func (b *builder) apply(resp *transport.Response, e *event, data []byte) error {
 	switch kind := strings.TrimPrefix(e.Type, "response."); kind {
 	case "created": // the stream may end before its last event names the model
-		var r struct{ Model string }
-		_ = json.Unmarshal(e.Response, &r) // an answer can do without the name
-		b.billing.Model = r.Model
+		var created struct{ Response struct{ Model string } }
+		_ = json.Unmarshal(data, &created) // an answer can do without the name
+		b.billing.Model = created.Response.Model
 	case "output_item.added", "output_item.done":
 		it, err := b.itemOf(e.Index, &e.Item)
 		if err != nil {
@@ -133,38 +135,41 @@ func (b *builder) apply(resp *transport.Response, e *event) error {
 		}
 		return b.complete(it, &e.Item)
 	case "output_text.delta":
-		return b.delta(resp, messageType, e)
+		return b.delta(messageType, e)
 	case "refusal.delta":
 		b.refused = true
 		if e.ContentIndex > 0 { // it may repeat the text, so the whole item decides
 			return nil
 		}
-		return b.delta(resp, messageType, e)
+		return b.delta(messageType, e)
 	case "reasoning_text.delta", "reasoning_summary_text.delta":
-		return b.delta(resp, reasoningType, e)
+		return b.delta(reasoningType, e)
 	case "function_call_arguments.delta":
-		return b.delta(resp, callType, e)
+		return b.delta(callType, e)
 	case "completed", "incomplete", "failed":
-		var r response
-		if err := b.adapter.Client.Decode(e.Response, &r); err != nil {
+		final := finalEvent{size: len(data)}
+		if err := resp.DecodeChunk(data, &final); err != nil {
 			return err
 		}
-		r.Status = cmp.Or(r.Status, kind)
-		return b.end(&r)
+		if final.Response == nil {
+			return b.odd("a response without output")
+		}
+		final.Response.Status = cmp.Or(final.Response.Status, kind)
+		return b.end(final.Response)
 	}
 	return nil
 }
 
-func (b *builder) delta(resp *transport.Response, kind string, e *event) error {
-	var piece deltaText
-	if err := transport.DecodeChunk(resp, e.Delta, &piece); err != nil {
+func (b *builder) delta(kind string, e *event) error {
+	var piece string
+	if err := b.adapter.Client.Decode(e.Delta, &piece); err != nil {
 		return err
 	}
 	it, err := b.item(kind, e.Index, e.ItemID)
 	if err != nil {
 		return err
 	}
-	return b.write(it, string(piece))
+	return b.write(it, piece)
 }
 
 // end takes the final response object.
@@ -246,39 +251,20 @@ func usageOf(raw json.RawMessage) *model.Usage {
 	})
 }
 
-// Scan implements transport.Scannable.
-func (e *event) Scan(s *transport.Scanner) {
-	*e = event{}
-	for name := range s.Members() {
-		switch string(name) {
-		case "type":
-			e.Type = s.Text()
-		case "output_index":
-			if !s.Null() {
-				e.Index = new(s.Int())
-			}
-		case "content_index":
-			if !s.Null() {
-				e.ContentIndex = s.Int()
-			}
-		case "item_id":
-			e.ItemID = s.Text()
-		case "delta":
-			e.Delta = s.Raw()
-		case "item":
-			s.Decode(&e.Item)
-		case "response":
-			e.Response = s.Raw()
-		case "error":
-			e.Error = s.Raw()
-		default:
-			s.Skip(name)
-		}
+// Size implements transport.Chunk.
+func (e *event) Size() int {
+	size := len(e.Delta) + len(e.Item.Arguments) + len(e.Item.Encrypted)
+	for _, part := range slices.Concat(e.Item.Content, e.Item.Summary) {
+		size += len(part.Text)
 	}
+	return size
 }
 
-// deltaText is the delta of an event that continues a text.
-type deltaText string
+// finalEvent is the last event of a stream.
+type finalEvent struct {
+	Response *response `json:"response"`
+	size     int
+}
 
-// Scan implements transport.Scannable.
-func (t *deltaText) Scan(s *transport.Scanner) { *t = deltaText(s.Text()) }
+// Size implements transport.Chunk.
+func (e *finalEvent) Size() int { return e.size }

@@ -199,6 +199,14 @@ func after(reason string) string {
 // next call: often the request led to it.
 func (c *Client) Odd(what string) error { return c.odd(what, nil) }
 
+// TooLarge is like Odd for an answer that exceeds a limit of the node. The same request would cost as
+// much again and probably fail in the same way, so it is not retryable.
+func (c *Client) TooLarge(what string) error {
+	e := fault.New(fault.Unavailable, "The model backend %q returned %s; request less output or use another model.",
+		c.o.Name, what)
+	return model.WithScope(e.With("service", c.o.Name).With("reason", "answer").TooLarge(), model.ScopeRequest)
+}
+
 func (c *Client) odd(what string, cause error) error {
 	return model.WithScope(fault.New(fault.Unavailable, "The model backend %q returned %s; retry or use another model.",
 		c.o.Name, what).

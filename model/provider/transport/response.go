@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/capacity"
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/sse"
 )
 
@@ -64,7 +62,7 @@ type Response struct {
 	events *sse.Reader
 	lines  *bufio.Reader
 
-	scanner *Scanner
+	failure error             // of the latest Read
 	memory  *capacity.Account // of the run that makes the call, or nil
 	// undecoded is how many bytes were read since the last chunk. Buffers grow to its maximum,
 	// buffered, which therefore counts towards memory.
@@ -86,7 +84,8 @@ func (r *Response) IsJSON() bool {
 // Read implements io.Reader. It waits while the node is short of memory for the answer.
 func (r *Response) Read(p []byte) (int, error) {
 	if r.left <= 0 {
-		return 0, r.client.Odd("a response that exceeds the size limit")
+		r.failure = r.client.TooLarge("a response that exceeds the size limit")
+		return 0, r.failure
 	}
 	r.wait.resume(r.client.o.IdleTimeout)
 	n, err := r.body.Read(p[:min(int64(len(p)), r.left)])
@@ -97,9 +96,16 @@ func (r *Response) Read(p []byte) (int, error) {
 		r.buffered = r.undecoded
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		return n, r.client.broken(r.ctx, err, false)
+		r.failure = r.client.broken(r.ctx, err, false)
+		return n, r.failure
 	}
 	return n, err
+}
+
+// keep notes that what was read has been decoded, and that size bytes of it stay in memory.
+func (r *Response) keep(size int) {
+	r.undecoded = 0
+	r.memory.Received(r.ctx, size)
 }
 
 // Drain reads the end of a stream whose last event has arrived, so that the connection can be
@@ -173,16 +179,5 @@ func (r *Response) Line() ([]byte, error) {
 }
 
 func (r *Response) tooLong() error {
-	return r.client.Odd("a response chunk that exceeds the size limit")
-}
-
-// Decode decodes JSON that the server sent, and returns an error that says so if it is none, or nested too deeply.
-func (c *Client) Decode(raw []byte, v any) error {
-	if rawjson.Deeper(raw, maxDepth) {
-		return c.Odd("a response that is nested too deeply")
-	}
-	if err := json.Unmarshal(raw, v); err != nil {
-		return c.odd("a response with invalid or unexpected JSON", err)
-	}
-	return nil
+	return r.client.TooLarge("a response chunk that exceeds the size limit")
 }

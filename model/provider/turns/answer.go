@@ -13,6 +13,10 @@ import (
 // maxBlocks limits the blocks of one answer.
 const maxBlocks = 1000
 
+// MaxPassedState limits the bytes of all the states that one answer passes on while it is streamed.
+// Each state repeats the one before.
+const MaxPassedState = 64 << 20
+
 // Answer assembles a model's answer from its pieces, and passes on each piece as it arrives. Dialect and Odd are required.
 type Answer struct {
 	// Dialect is the format of the vendor's own blocks.
@@ -29,6 +33,7 @@ type Answer struct {
 	blocks          []Block
 	inText          bool // the latest block is a text that may go on
 	unsent          bool // Sink hasn't got the latest own block
+	passedState     int  // see MaxPassedState
 }
 
 func (a *Answer) push(d model.Delta) error {
@@ -36,7 +41,13 @@ func (a *Answer) push(d model.Delta) error {
 		return nil
 	}
 	if a.unsent && d.Reasoning == "" {
+		if a.passedState > MaxPassedState {
+			return a.Odd("a response with too many parts")
+		}
 		d.Vendor, a.unsent = State(a.Dialect, a.blocks), false
+		if d.Vendor != nil {
+			a.passedState += len(d.Vendor.Data)
+		}
 	}
 	return a.Sink(d)
 }

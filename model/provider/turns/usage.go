@@ -12,6 +12,9 @@ import (
 // maxTokens is more than any call can use.
 const maxTokens = 1 << 40
 
+// maxUsage is the size of the largest usage object that is read, in bytes.
+const maxUsage = 64 << 10
+
 // Count is a token count as servers write it: 12, 12.0, 1.2e1 or "12". Any other value is 0.
 type Count int64
 
@@ -32,7 +35,7 @@ func wholeCount(n float64) int64 {
 // DecodeUsage decodes a server's usage object into a struct with integer counts. It reads counts as
 // Count does and skips members of other types, because odd usage must not cost the caller an answer.
 func DecodeUsage(raw []byte, usage any) {
-	if json.Unmarshal(raw, usage) == nil {
+	if len(raw) > maxUsage || json.Unmarshal(raw, usage) == nil {
 		return
 	}
 	var value any
