@@ -13,6 +13,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
@@ -29,7 +30,7 @@ type exchange struct {
 	status atomic.Int32
 	// written is set once the request was handed to the transport.
 	written atomic.Bool
-	// exceeded is set if a response was longer than MaxMessage.
+	// exceeded is set if a response was longer than MaxMessage, or had more than maxValues.
 	exceeded atomic.Bool
 	// finished is set after a handshake, whose context lives on in its connection.
 	finished atomic.Bool
@@ -123,16 +124,53 @@ func (c *connection) cancellation(raw json.RawMessage) json.RawMessage {
 // Read implements sdk.Connection.
 func (c *connection) Read(ctx context.Context) (jsonrpc.Message, error) {
 	msg, err := c.Connection.Read(ctx)
-	resp, ok := msg.(*jsonrpc.Response)
-	if !ok {
-		return msg, err
+	switch msg := msg.(type) {
+	case *jsonrpc.Response:
+		return c.response(*msg), err // the transport still reads the original
+	case *jsonrpc.Request:
+		if hasTooManyValues(msg.Params) {
+			return &jsonrpc.Request{ID: msg.ID, Method: msg.Method}, err
+		}
 	}
-	shifted := *resp // the transport still reads the original
-	shifted.ID = shift(resp.ID, -c.offset)
-	if x, ok := c.pending.LoadAndDelete(shifted.ID); ok && resp.Error == nil {
-		x.(*exchange).result.Store(&resp.Result)
+	return msg, err
+}
+
+// response keeps the result of a response for its exchange, and returns what the SDK may decode.
+func (c *connection) response(resp jsonrpc.Response) *jsonrpc.Response {
+	resp.ID = shift(resp.ID, -c.offset)
+	x := new(exchange)
+	if pending, ok := c.pending.LoadAndDelete(resp.ID); ok {
+		x = pending.(*exchange)
 	}
-	return &shifted, err
+	if resp.Error != nil {
+		return &resp
+	}
+
+	sent := resp.Result
+	if x.method == "tools/call" {
+		resp.Result = withoutContent(sent)
+	}
+	if hasTooManyValues(resp.Result) {
+		x.exceeded.Store(true)
+		return &jsonrpc.Response{ID: resp.ID, Error: errTooMuch}
+	}
+
+	x.result.Store(&sent)
+	return &resp
+}
+
+func hasTooManyValues(raw []byte) bool { return rawjson.CountValues(raw, maxValues) > maxValues }
+
+// withoutContent returns the fields of a call's result by which a server asks for more input. The
+// rest is read by decodeResult.
+func withoutContent(result json.RawMessage) json.RawMessage {
+	var fields struct {
+		ResultType    json.RawMessage `json:"resultType,omitempty"`
+		InputRequests json.RawMessage `json:"inputRequests,omitempty"`
+		RequestState  json.RawMessage `json:"requestState,omitempty"`
+	}
+	_ = json.Unmarshal(result, &fields) // decodeResult refuses what is no object
+	return rawjson.MustMarshal(fields)
 }
 
 func shift(id jsonrpc.ID, by int64) jsonrpc.ID {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,21 +22,54 @@ const maxFailure = 4 << 10
 type callResult struct {
 	ResultType string          `json:"resultType"`
 	IsError    bool            `json:"isError"`
-	Content    []content       `json:"content"`
+	Content    contents        `json:"content"`
 	Structured json.RawMessage `json:"structuredContent"`
 }
 
-// content is a part of a result, or the resource that a part embeds.
+// maxParts is how many parts of a result are read. An output has no room for so many, so the result
+// is cut in any case.
+const maxParts = 25_000
+
+// contents are the first maxParts parts of a result.
+type contents []*content
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *contents) UnmarshalJSON(raw []byte) error {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	start, err := d.Token()
+	if err != nil || start == nil {
+		return err
+	}
+	if start != json.Delim('[') {
+		return errors.New("mcp: the content of a result must be a list")
+	}
+
+	for d.More() && len(*c) < maxParts {
+		next := new(content)
+		if err := d.Decode(next); err != nil {
+			return err
+		}
+		*c = append(*c, next)
+	}
+	return nil
+}
+
+// content is a part of a result.
 type content struct {
-	Type        string   `json:"type"`
-	Text        string   `json:"text"`
-	Data        string   `json:"data"`
-	Blob        string   `json:"blob"`
-	MIMEType    string   `json:"mimeType"`
-	URI         string   `json:"uri"`
-	Name        string   `json:"name"`
-	Description string   `json:"description"`
-	Resource    *content `json:"resource"`
+	Type string `json:"type"`
+	contentBody
+	Resource *contentBody `json:"resource"`
+}
+
+// contentBody is what a part has itself, or in the resource that it embeds.
+type contentBody struct {
+	Text        string `json:"text"`
+	Data        string `json:"data"`
+	Blob        string `json:"blob"`
+	MIMEType    string `json:"mimeType"`
+	URI         string `json:"uri"`
+	Name        string `json:"name"`
+	Description string `json:"description"`
 }
 
 // part is a part of an output that isn't a single value. Binary data is only described, since it
@@ -60,14 +94,13 @@ func decodeResult(raw *json.RawMessage) (r callResult, ok bool) {
 // the texts that only repeat it.
 func (r *callResult) parts() (all []part, images [][]byte) {
 	binary := make(map[string]int) // sizes, by base64 text
-	for _, c := range r.Content {
-		p := part{Type: c.Type}
-		if c.Type == "resource_link" {
+	all = make([]part, 0, len(r.Content)+1)
+	for _, sent := range r.Content {
+		p := part{Type: sent.Type}
+		if sent.Type == "resource_link" {
 			p.Type = "link"
 		}
-		if c.Resource != nil {
-			c = *c.Resource
-		}
+		c := cmp.Or(sent.Resource, &sent.contentBody)
 		p.Text, p.URI, p.Name, p.Description, p.MIMEType = c.Text, c.URI, c.Name, c.Description, c.MIMEType
 		if encoded := cmp.Or(c.Data, c.Blob); encoded != "" {
 			data, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "=\r\n"))
@@ -82,11 +115,9 @@ func (r *callResult) parts() (all []part, images [][]byte) {
 		return all, images
 	}
 	structured := compact(r.Structured)
-	known := make(map[string]bool)
-	collect(known, decodeValue(structured), 2)
-	all = slices.DeleteFunc(all, func(p part) bool {
-		return p.Type == "text" && (p.Text == "" || known[p.Text] || json.Valid([]byte(p.Text)) && known[canonical(decodeValue([]byte(p.Text)))])
-	})
+	repeated := repeatedTexts(all, structured)
+	repeated[""] = true
+	all = slices.DeleteFunc(all, func(p part) bool { return p.Type == "text" && repeated[p.Text] })
 	return append(all, part{Type: "structured", Value: withoutBinary(structured, binary)}), images
 }
 
@@ -122,41 +153,6 @@ func (r *callResult) failure() string {
 		return "The tool failed without an error message."
 	}
 	return truncate.WithEllipsis(text, maxFailure)
-}
-
-// collect adds the canonical forms of v and of its members, down to depth. Servers repeat
-// structured content as text in whole, without its wrapping object, or element by element.
-func collect(known map[string]bool, v any, depth int) {
-	if known[canonical(v)] = true; depth == 0 {
-		return
-	}
-	switch v := v.(type) {
-	case map[string]any:
-		for _, member := range v {
-			collect(known, member, depth-1)
-		}
-	case []any:
-		for _, element := range v {
-			collect(known, element, depth-1)
-		}
-	}
-}
-
-// canonical returns a string as it is, and any other value as JSON with sorted members.
-func canonical(v any) string {
-	if s, ok := v.(string); ok {
-		return s
-	}
-	raw, _ := json.Marshal(v) // it was decoded from JSON
-	return string(raw)
-}
-
-// decodeValue decodes valid JSON without rounding its numbers.
-func decodeValue(raw []byte) (v any) {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	d.UseNumber()
-	_ = d.Decode(&v)
-	return v
 }
 
 // withoutBinary replaces the strings in valid JSON that are keys of binary by their sizes.

@@ -24,3 +24,26 @@ func FuzzCallResult(f *testing.F) {
 		}
 	})
 }
+
+// A text repeats structured content if it has the same value, however that is written.
+func TestRepeatedTexts(t *testing.T) {
+	const structured = `{"result":[{"a":1,"b":[1,2,{"c":"d"}]},"é",10000000000000001,[]]}`
+	for text, want := range map[string]bool{
+		structured:                         true,
+		`{"b": [1, 2, {"c":"d"}], "a": 1}`: true,
+		`é`:                                true,
+		`"\u00e9"`:                         true,
+		`10000000000000001`:                true,
+		`[]`:                               true,
+		`{"a":1,"b":[2,1,{"c":"d"}]}`:      false,
+		`{"b":1,"a":[1,2,{"c":"d"}]}`:      false,
+		`10000000000000000`:                false,
+		`{}`:                               false,
+		`result`:                           false,
+		`[1,2,{"c":"d"}]`:                  false, // it is too deep
+	} {
+		if got := repeatedTexts([]part{{Type: "text", Text: text}}, []byte(structured))[text]; got != want {
+			t.Errorf("%s: got %v, want %v", text, got, want)
+		}
+	}
+}

@@ -140,3 +140,11 @@ func (s *Session) Continue(ctx context.Context, name string, input, state, answe
 	}
 	return s.start(ctx, &sdk.CallToolParams{Name: name, Arguments: input, InputResponses: responses, RequestState: asked.Request})
 }
+
+// decodeValue decodes valid JSON without rounding its numbers.
+func decodeValue(raw []byte) (v any) {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber()
+	_ = d.Decode(&v)
+	return v
+}

@@ -21,6 +21,11 @@ import (
 const (
 	// MaxMessage limits a message, a response with all its events, and the definitions of all tools together, in bytes.
 	MaxMessage = 4 << 20
+	// maxValues limits the JSON values of a message that the SDK decodes into maps. The content of a
+	// call's result doesn't count.
+	maxValues = 200_000
+	// maxListValues is for all pages of a list of tools together.
+	maxListValues = 2 * maxValues
 	// MaxTools limits how many tools are read.
 	MaxTools = 1000
 	maxPages = 100

@@ -109,6 +109,19 @@ func TestSession_Call_outputs(t *testing.T) {
 	}
 }
 
+// The limit on the values of a message must not cost a caller the result of a large query.
+func TestSession_Call_largeResult(t *testing.T) {
+	want := `{"rows":[` + strings.Repeat(`[1,2],`, 250_000) + `[3,4]]}`
+	result := fmt.Appendf(nil, `{"content":[{"type":"text","text":%q}],"structuredContent":%s}`, want, want)
+	call := func(http.ResponseWriter, *http.Request, mcpserver.Call) any { return json.RawMessage(result) }
+	server := mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{Name: "t", Call: call})
+
+	out, err := mustConnect(t, mcp.Options{URL: server.URL}).Call(t.Context(), "t", json.RawMessage(`{}`))
+	if err != nil || string(out.Output) != want {
+		t.Errorf("got %.50s (%d bytes) and %v, want the %d bytes of structured content", out.Output, len(out.Output), err, len(want))
+	}
+}
+
 // TestSession_Call_misbehaving: whatever a server does, the caller gets an error with a code, in time.
 func TestSession_Call_misbehaving(t *testing.T) {
 	raw := func(status int, kind, body string) func(http.ResponseWriter, *http.Request, mcpserver.Call) any {

@@ -7,6 +7,7 @@ import (
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // Tool is the definition of a tool, as its server gives it.
@@ -28,13 +29,21 @@ func (s *Session) Tools(ctx context.Context) (all []Tool, err error) {
 func (s *Session) listTools(ctx context.Context, client *sdk.ClientSession) ([]Tool, error) {
 	var all []Tool
 	var params sdk.ListToolsParams
-	size := 0
+	size, values := 0, 0
 	for range maxPages {
 		x := &exchange{method: "tools/list"}
 		page, err := client.ListTools(x.attach(ctx), &params)
 		if err != nil {
 			return nil, s.explain(ctx, x, err, "list its tools")
 		}
+
+		if raw := x.result.Load(); raw != nil { // the SDK may keep all of each page
+			values += rawjson.CountValues(*raw, maxValues)
+		}
+		if len(page.Tools) > MaxTools || values > maxListValues {
+			break
+		}
+
 		schemas := rawSchemas(x)
 		for _, t := range page.Tools {
 			schema := schemas[t.Name]
@@ -53,8 +62,8 @@ func (s *Session) listTools(ctx context.Context, client *sdk.ClientSession) ([]T
 		params.Cursor = page.NextCursor
 	}
 	return nil, fault.New(fault.PayloadTooLarge,
-		"The tool list of the MCP server %s is too large (limits: %d tools, %d bytes, %d pages).",
-		s.host, MaxTools, MaxMessage, maxPages)
+		"The tool list of the MCP server %s is too large (limits: %d tools, %d bytes, %d JSON values, %d pages).",
+		s.host, MaxTools, MaxMessage, maxListValues, maxPages)
 }
 
 // rawSchemas returns the input schemas of a page by tool name, with their members in the server's

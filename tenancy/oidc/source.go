@@ -1,6 +1,7 @@
 package oidc
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rsa"
@@ -17,17 +18,19 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
 const (
-	fetchTimeout = 5 * time.Second
-	maxDocument  = 1 << 20
-	maxKeys      = 200
-	maxKeySet    = 512 << 10 // bytes of the keys that are of use; the cluster keeps them
-	minRSABits   = 2048
-	maxRSABits   = 8192 // longer ones take long to verify
+	fetchTimeout  = 5 * time.Second
+	maxDocument   = 1 << 20
+	maxJSONValues = 10_000 // of JSON, in one document
+	maxKeys       = 200
+	maxKeySet     = 512 << 10 // bytes of the keys that are of use; the cluster keeps them
+	minRSABits    = 2048
+	maxRSABits    = 8192 // longer ones take long to verify
 )
 
 // source is where an issuer's keys come from. An operator has named the issuer, so it may be in a private network; what its documents name
@@ -150,15 +153,36 @@ func (s *source) get(ctx context.Context, address string) ([]byte, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the OIDC issuer returned status %d", resp.StatusCode)
 	}
-	return io.ReadAll(resp.Body)
+	return readDocument(resp.Body)
+}
+
+// readDocument reads a response whose size the client limits.
+func readDocument(body io.Reader) ([]byte, error) {
+	raw, err := io.ReadAll(body)
+	if rawjson.CountValues(raw, maxJSONValues) > maxJSONValues {
+		return nil, fmt.Errorf("the document must have at most %d JSON values", maxJSONValues)
+	}
+	return raw, err
 }
 
 // RoundTrip implements http.RoundTripper.
 func (s *source) RoundTrip(r *http.Request) (*http.Response, error) {
+	client := s.public
 	if s.isNamed(r.URL) {
-		return s.named.Do(r)
+		client = s.named
 	}
-	return s.public.Do(r)
+	resp, err := client.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+
+	raw, err := readDocument(resp.Body)
+	if err != nil {
+		return nil, err
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(raw))
+	return resp, nil
 }
 
 // isNamed reports whether the operator has named the host of u.

@@ -12,11 +12,15 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mask"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // MaxCard limits an agent card, in bytes.
 const MaxCard = 256 << 10
+
+// maxCardValues limits the JSON values of a card.
+const maxCardValues = 30_000
 
 // Limits on what is kept of a card, in bytes.
 const (
@@ -103,6 +107,9 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 		return nil, refuseCard("card_too_large", "The A2A agent card is larger than 256 KiB.")
 	}
 	raw = bytes.TrimPrefix(raw, []byte("\uFEFF"))
+	if rawjson.CountValues(raw, maxCardValues) > maxCardValues {
+		return nil, refuseCard("card_too_large", "The A2A agent card must have at most %d JSON values.", maxCardValues)
+	}
 	if len(o.Keys) > 0 {
 		if raw, err = verify(raw, o.Keys); err != nil {
 			return nil, err

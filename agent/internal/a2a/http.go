@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mask"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/sending"
 )
@@ -19,6 +20,13 @@ const (
 	// maxResponse limits a message or a task, in bytes. It has room for 8 MiB of files in base64.
 	maxResponse   = 12 << 20
 	versionHeader = "A2A-Version"
+)
+
+// The SDK decodes a response into maps. So it may have baseValues JSON values, or one for every
+// bytesPerValue bytes if that is more.
+const (
+	baseValues    = 200_000
+	bytesPerValue = 16
 )
 
 var (
@@ -137,6 +145,14 @@ func (t roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	maxValues := max(baseValues, len(body)/bytesPerValue)
+	if rawjson.CountValues(body, maxValues) > maxValues {
+		host := request.URL.Host
+		return nil, fault.New(fault.Unavailable, "The response from %.200s has more than %d JSON values.", host, maxValues).
+			With("service", host).Because(errTooLarge)
+	}
+
 	if status := response.StatusCode; status != http.StatusOK {
 		var failure struct {
 			JSONRPC string

@@ -5,7 +5,9 @@
 package oauth
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"
 )
 
@@ -22,6 +25,9 @@ const (
 	maxURL        = 2048
 	maxCredential = 16 << 10
 )
+
+// maxValues limits the JSON values of a response, which the libraries decode into maps.
+const maxValues = 10_000
 
 // transport adapts a Doer for the libraries, and keeps the last failure, whose type they discard.
 // It serves one sequence of requests.
@@ -42,13 +48,24 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	own.GetBody = nil // so that a redirect can't take a form with credentials elsewhere
 	own.Header.Set("Accept", "application/json")
 	resp, err := t.client.Do(own)
-	if t.failure = failure(req.URL, resp, err); t.failure == nil {
-		return resp, nil
-	}
 	if err == nil {
-		_ = resp.Body.Close()
+		defer resp.Body.Close()
 	}
-	return nil, t.failure
+	if t.failure = failure(req.URL, resp, err); t.failure != nil {
+		return nil, t.failure
+	}
+
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
+	if err != nil {
+		t.failure = failure(req.URL, resp, err)
+		return nil, t.failure
+	}
+	if rawjson.CountValues(body, maxValues) > maxValues { // it is no document of OAuth
+		body = nil
+	}
+
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
 }
 
 // failure returns the error for a request that got no usable response, or nil.
