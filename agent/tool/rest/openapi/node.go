@@ -16,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // Limits on a document, together with the files that it refers to.
@@ -146,10 +147,13 @@ func (l *loader) parse(file string, text []byte) (*node, error) {
 	if l.size += len(text); l.size > MaxSize {
 		return nil, fmt.Errorf("the document must be at most %d MiB", MaxSize>>20)
 	}
-	for _, separator := range []string{",", "[", "{", "- ", "? ", "\n", "\r"} { // before the parser allocates them
-		l.values += bytes.Count(text, []byte(separator))
+
+	decoded := textfile.Decode(text)
+	separators := []string{",", "[", "{", "- ", "? ", "\n", "\r", "\u0085", "\u2028", "\u2029"} // YAML 1.1 has five line breaks
+	for _, separator := range separators {                                                      // before the parser allocates the values
+		l.values += bytes.Count(decoded, []byte(separator))
 	}
-	if l.values -= bytes.Count(text, []byte("\r\n")); l.values > l.maxValues {
+	if l.values -= bytes.Count(decoded, []byte("\r\n")); l.values > l.maxValues {
 		return nil, l.errTooManyValues()
 	}
 	documents, err := objectfile.Documents(text)
