@@ -151,6 +151,32 @@ func TestChunk_Allocations(t *testing.T) {
 	}
 }
 
+// Names match in any letter case, but an underscore is part of a name.
+func TestChunk_LetterCase(t *testing.T) {
+	name := regexp.MustCompile(`"\w+":`)
+	for _, f := range formats {
+		read := func(chunk string) string {
+			resp, err := f.chat(t, chunk, 1, func(model.Delta) error { return nil })
+			if err != nil {
+				t.Fatalf("%s: %s: %v", f.name, chunk, err)
+			}
+			return resp.Message.Content
+		}
+
+		upper := name.ReplaceAllStringFunc(f.chunks[0], strings.ToUpper)
+		for _, chunk := range []string{upper, "{" + strings.Repeat(" ", 20<<10) + upper[1:]} {
+			if got := read(chunk); got != " word" {
+				t.Errorf("%s: got %q for names in upper case, want the text", f.name, got)
+			}
+		}
+
+		other := strings.TrimSuffix(f.chunks[0], "}") + `,"_choices":7,"_delta":7,"_message":7}`
+		if got := read(other); got != " word" {
+			t.Errorf("%s: got %q beside unknown names, want the text", f.name, got)
+		}
+	}
+}
+
 // A chunk means the same when it is so long that its values are counted.
 func FuzzChunk(f *testing.F) {
 	irregular := [][2]string{

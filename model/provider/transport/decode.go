@@ -6,6 +6,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"github.com/nexixai/agentos/internal/rawjson"
 )
@@ -23,8 +24,12 @@ const (
 // ErrTooManyValues is the error by which a decoding method refuses a value that is too large.
 var ErrTooManyValues = errors.New("transport: the response has too many values")
 
-// lenient accepts what model servers send: a token may end within a character, and proxies repeat names.
-var lenient = json.JoinOptions(jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+// lenient accepts what model servers send: a token may end within a character, proxies repeat names,
+// and Bedrock writes both "message" and "Message". Names match as in encoding/json.
+var lenient = json.JoinOptions(
+	jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true),
+	json.MatchCaseInsensitiveNames(true), jsonv1.MatchCaseSensitiveDelimiter(true),
+)
 
 // A Chunk is one event or line of a stream, or a whole answer in the same form.
 type Chunk interface {
