@@ -10,6 +10,9 @@ type Counting struct {
 	Limit int64
 	// Memo, if set, keeps the counts of long texts, which one call may need several times.
 	Memo *memo.Memo
+	// Done, once closed, ends the wait for a turn. The rest is then estimated, so the counts and
+	// Memo must be discarded. A count that is charged has no Done.
+	Done <-chan struct{}
 }
 
 // SharedMeter is implemented by meters that limit the processor time of counting.
@@ -29,7 +32,7 @@ func (g *Gateway) meterFor(c Counting) Meter {
 func (c *chatCall) meter() Meter { return c.meterUpTo(0) }
 
 func (c *chatCall) meterUpTo(limit int64) Meter {
-	return c.g.meterFor(Counting{TenantID: c.caller.Tenant.ID, Limit: limit, Memo: c.counts})
+	return c.g.meterFor(Counting{TenantID: c.caller.Tenant.ID, Limit: limit, Memo: c.counts, Done: c.abandoned})
 }
 
 // refusedAbove returns a number of input tokens above which the call at b is refused, or 0. A run's

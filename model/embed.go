@@ -77,7 +77,7 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 		return c, blocked
 	}
 	c.req.ModelRef = cmp.Or(c.req.ModelRef, DefaultModelRef)
-	counting := Counting{TenantID: caller.Tenant.ID, Memo: new(memo.Memo)}
+	counting := Counting{TenantID: caller.Tenant.ID, Memo: new(memo.Memo), Done: ctx.Done()}
 	usage := func(m Info) (Usage, error) {
 		tokens, _ := g.meterFor(counting).CountTexts(m.Backend, m.Model, c.req.Texts)
 		return Usage{InputTokens: tokens, TotalTokens: tokens}, nil
@@ -96,10 +96,18 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 	}
 	c.reserve = g.newReservation(ctx, caller, c.decision.Candidates)
 	for _, m := range c.decision.Candidates {
-		if err := g.checkTexts(caller, rules, m, c.req.Texts, counting); err != nil {
+		err := g.checkTexts(caller, rules, m, c.req.Texts, counting)
+		var u Usage
+		if err == nil {
+			u, _ = usage(m)
+		}
+		if ctx.Err() != nil { // the counts may be estimates
+			return c, explainEnd(ctx, ctx, ctx.Err())
+		}
+		if err != nil {
 			return c, err
 		}
-		u, _ := usage(m)
+
 		nusd, _ := g.o.Meter.Cost(m.Backend, m.Model, u)
 		c.reserve.Tokens, c.reserve.CostNUSD = max(c.reserve.Tokens, u.InputTokens), max(c.reserve.CostNUSD, nusd)
 	}

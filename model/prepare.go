@@ -27,6 +27,8 @@ type chatCall struct {
 	admission   *Admission // nil if the call can't queue
 	permit      *permit    // of the latest attempt that was sent
 	counts      *memo.Memo // see Counting.Memo
+	// abandoned is Counting.Done while a direct call is prepared, and nil otherwise.
+	abandoned <-chan struct{}
 }
 
 var _ Call = (*chatCall)(nil)
@@ -51,10 +53,19 @@ func (g *Gateway) prepare(ctx context.Context, caller Caller, asked *ChatRequest
 		return nil, err
 	}
 	c := g.newCall(ctx, caller, req, rules, outcome)
-	if err := c.route(ctx, false); err != nil {
-		return nil, err
+	if caller.RunID == "" {
+		c.abandoned = ctx.Done()
 	}
-	return c, c.reserve(ctx)
+
+	err = c.route(ctx, false)
+	if err == nil {
+		err = c.reserve(ctx)
+	}
+	if c.abandoned != nil && ctx.Err() != nil { // the counts may be estimates
+		return nil, explainEnd(ctx, ctx, ctx.Err())
+	}
+	c.abandoned = nil
+	return c, err
 }
 
 func (g *Gateway) newCall(ctx context.Context, caller Caller, req *ChatRequest, rules Rules, outcome PolicyOutcome) *chatCall {

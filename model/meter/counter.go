@@ -25,7 +25,7 @@ type counter struct {
 	turns   *turns
 
 	total int64
-	cut   bool // some text was estimated or left out
+	cut   bool // some text was estimated, left out, or cut within a word
 
 	tokenized int // bytes
 	turnEnds  int // the value of tokenized at which the turn is given up; 0 without a turn
@@ -42,7 +42,7 @@ func (c *counter) overLimit() bool { return c.Limit > 0 && c.total > c.Limit }
 
 func (c *counter) request(req *model.ChatRequest) int64 {
 	defer c.endTurn()
-	if c.Limit == 0 { // the memo must not get incomplete counts
+	if c.Limit == 0 && c.Done == nil { // the memo must not get incomplete counts
 		c.history = req.Memo
 	}
 
@@ -114,9 +114,10 @@ func (c *counter) countPieces(s string) (tokens int64) {
 			break
 		}
 
-		var piece string
-		piece, s = cutPiece(s)
+		piece, rest, exact := cutPiece(s)
+		c.cut = c.cut || !exact
 		tokens += c.countPiece(piece)
+		s = rest
 	}
 	return tokens
 }
@@ -126,13 +127,22 @@ func (c *counter) countPiece(piece string) int64 {
 	if len(piece) < minRemembered {
 		remembered = nil
 	}
-	return memo.Text(remembered, countKey{codec: c.codec}, piece, func() int64 { return c.tokenize(c.codec, piece) })
+
+	before := c.tokenized
+	tokens := memo.Text(remembered, countKey{codec: c.codec}, piece, func() int64 { return c.tokenize(c.codec, piece) })
+	if c.tokenized == before { // any number of remembered pieces may follow
+		c.endTurn()
+	}
+	return tokens
 }
 
 // tokenize counts one piece. All but the first pieces of a count are tokenized in turn with other tenants.
 func (c *counter) tokenize(vocabulary *codec.Codec, piece string) int64 {
 	if c.turnEnds == 0 && c.tokenized+len(piece) > freeBytes {
-		c.turns.acquire(c.TenantID)
+		if !c.turns.acquire(c.TenantID, c.Done) {
+			c.cut = true
+			return Estimate(piece)
+		}
 		c.turnEnds = c.tokenized + pieceBytes
 	}
 

@@ -1,6 +1,7 @@
 package meter_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"strings"
 	"testing"
@@ -42,6 +43,45 @@ func TestMeter_PiecesAreExact(t *testing.T) {
 			if err != nil || got != int64(want) || !exact {
 				t.Errorf("%s: got %d tokens (exact: %v), want %d (%v)", name, got, exact, want, err)
 			}
+		}
+	}
+}
+
+// Only a text with a very long word may lose its exact count, and by a few tokens at most.
+func TestMeter_LongWords(t *testing.T) {
+	const size, margin = 60_000, 8
+	repeat := func(unit string) string { return strings.Repeat(unit, size/len(unit)) }
+	random := seed.Rand(t)
+	binary := make([]byte, size)
+	for i := range binary {
+		binary[i] = byte(random.IntN(256))
+	}
+	m := newMeter(t)
+	vocabulary := codec.NewO200kBase()
+
+	for name, c := range map[string]struct {
+		text  string
+		exact bool
+	}{
+		"English":        {repeat("The committee has reviewed the report. "), true},
+		"code":           {repeat("if(a[i]!==b){return{x:1};}\n\t"), true},
+		"Japanese":       {repeat("委員会は報告書を確認した。"), true},
+		"base64":         {base64.StdEncoding.EncodeToString(binary), true},
+		"a shorter word": {strings.Repeat("a", 8_000) + repeat(" b"), true},
+		"one letter":     {repeat("a"), false},
+		"spaces":         {repeat(" "), false},
+		"no punctuation": {repeat("委員会は報告書を確認した"), false},
+	} {
+		want, err := vocabulary.Count(c.text)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got, exact := m.CountTexts("openai", "gpt-4.1", []string{c.text})
+		off := max(got-int64(want), int64(want)-got)
+		wronglyExact := exact && off != 0
+		if exact != c.exact || wronglyExact || off > margin {
+			t.Errorf("%s: got %d tokens (exact: %v), want %d (exact: %v)", name, got, exact, want, c.exact)
 		}
 	}
 }

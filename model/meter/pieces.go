@@ -5,28 +5,36 @@ import (
 	"unicode/utf8"
 )
 
-// pieceBytes is about how much is tokenized at a time. It takes a few milliseconds.
-const pieceBytes = 8 << 10
+const (
+	// pieceBytes is about how much is tokenized at a time. It takes a few milliseconds.
+	pieceBytes = 8 << 10
+	// maxPieceBytes is where a piece ends even within a word. Other tenants wait while it is tokenized.
+	maxPieceBytes = 2 * pieceBytes
+)
 
-// cutPiece returns the beginning of s, which has at least pieceBytes if s does. Tokenizing piece and
-// rest gives the same tokens as tokenizing s.
-func cutPiece(s string) (piece, rest string) {
-	at := pieceBytes
-	for at < len(s) && !utf8.RuneStart(s[at]) {
-		at++
+// cutPiece returns the beginning of s, which has at least pieceBytes if s does, and at most
+// maxPieceBytes. If exact is true, tokenizing piece and rest gives the same tokens as tokenizing s.
+func cutPiece(s string) (piece, rest string, exact bool) {
+	if len(s) <= pieceBytes {
+		return s, "", true
 	}
-	if at >= len(s) {
-		return s, ""
+
+	at := pieceBytes
+	for at < min(len(s), pieceBytes+utf8.UTFMax-1) && !utf8.RuneStart(s[at]) {
+		at++
 	}
 
 	before, _ := utf8.DecodeLastRuneInString(s[:at])
-	for i, r := range s[at:] {
-		if separates(before, r) {
-			return s[:at+i], s[at+i:]
+	for at < len(s) {
+		after, size := utf8.DecodeRuneInString(s[at:])
+		exact = separates(before, after)
+		if exact || at+size > maxPieceBytes {
+			return s[:at], s[at:], exact
 		}
-		before = r
+		before = after
+		at += size
 	}
-	return s, ""
+	return s, "", true
 }
 
 // separates reports whether the patterns of both vocabularies end a word between two characters,

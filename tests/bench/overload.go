@@ -19,6 +19,8 @@ const (
 	longPrompts  = 160
 	promptBytes  = 1000 << 10
 	payments     = 3
+	// otherPromptBytes is long enough that its tokens are counted in turn with other tenants.
+	otherPromptBytes = 32 << 10
 )
 
 // overloaded is a node of the recommended size.
@@ -136,19 +138,26 @@ func (o *overloaded) completed(t *harness.Tenant) float64 {
 }
 
 // longPrompts has one tenant send prompts that exceed its limit per request, all at once. Another
-// tenant makes one run after the other meanwhile, and has payments in progress.
+// tenant alternates runs and shorter prompts meanwhile, and has payments in progress.
 func (o *overloaded) longPrompts(name string) {
-	prompts := o.promptOrder()
 	other := harness.NewTenant(o.stage, o.admin, nil)
+	prompts := o.promptOrder(other)
+	timePrompt := func(seed int) time.Duration {
+		body := countedChat(ledgerText(int64(seed), otherPromptBytes))
+		begun := time.Now()
+		other.Want(o.stage, 200, "POST", "/v1/chat/completions", body)
+		return time.Since(begun)
+	}
 	timeRun := func() time.Duration {
 		begun := time.Now()
 		other.Complete(o.stage, "hello", nil)
 		return time.Since(begun)
 	}
 
-	var quiet, busy []time.Duration
-	for range 200 {
+	var quiet, busy, quietPrompts, busyPrompts []time.Duration
+	for i := range 200 {
 		quiet = append(quiet, timeRun())
+		quietPrompts = append(quietPrompts, timePrompt(i))
 	}
 
 	sent := make(chan struct{})
@@ -164,6 +173,7 @@ func (o *overloaded) longPrompts(name string) {
 	}()
 	for sending := true; sending; {
 		busy = append(busy, timeRun())
+		busyPrompts = append(busyPrompts, timePrompt(len(busy)))
 		select {
 		case <-sent:
 			sending = false
@@ -177,24 +187,28 @@ func (o *overloaded) longPrompts(name string) {
 	o.report(name+"growth of the node", "MiB", float64(peak-resident)/(1<<20))
 	o.table.add(name+"another tenant's run, p50", "ms", []float64{ms(median(busy))}, []float64{ms(median(quiet))}, "quiet")
 	o.report(name+"another tenant's run, longest", "ms", ms(quantile(busy, 1)))
+	o.table.add(name+"its prompt of 32 KiB, p50", "ms",
+		[]float64{ms(median(busyPrompts))}, []float64{ms(median(quietPrompts))}, "quiet")
 	o.report(name+"its payments that complete", "%", 100*float64(paid())/payments)
 }
 
-// promptOrder returns the order for the long prompts of a new tenant with the plan standard.
-func (o *overloaded) promptOrder() order {
+// promptOrder returns the order for the long prompts of a new tenant with the plan standard. The
+// other tenant may use the same model.
+func (o *overloaded) promptOrder(other *harness.Tenant) order {
 	t := harness.NewDefaultTenant(o.stage, o.admin)
 	o.admin.Want(o.stage, 201, "PUT", "/v1/admin/backends/fake",
-		harness.JSON(`{"backend":{"kind":"vllm","url":"http://%s/v1"},"tenants":[%q]}`, o.modelServer(), t.ID))
-
-	chat := func(text string) string {
-		return fmt.Sprintf(`{"model":"fake/%s","messages":[{"role":"user","content":%q}]}`, countedModel, text)
-	}
-	t.Want(o.stage, 200, "POST", "/v1/chat/completions", chat("Load the vocabulary."))
+		harness.JSON(`{"backend":{"kind":"vllm","url":"http://%s/v1"},"tenants":[%q,%q]}`, o.modelServer(), t.ID, other.ID))
+	t.Want(o.stage, 200, "POST", "/v1/chat/completions", countedChat("Load the vocabulary."))
 
 	return order{
 		Do: "refused", Addr: t.Addr(), Path: "/v1/chat/completions", Key: t.Key,
-		Body: chat(ledgerText(0, promptBytes)), Connections: longPrompts, Each: 1, Seconds: 600,
+		Body: countedChat(ledgerText(0, promptBytes)), Connections: longPrompts, Each: 1, Seconds: 600,
 	}
+}
+
+// countedChat returns a request for a model whose tokens the node counts.
+func countedChat(text string) string {
+	return fmt.Sprintf(`{"model":"fake/%s","messages":[{"role":"user","content":%q}]}`, countedModel, text)
 }
 
 // beginPayments starts runs whose tool isn't idempotent, and answers once release is closed. paid
