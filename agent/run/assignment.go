@@ -35,6 +35,8 @@ type Assignment struct {
 	Limited, Priced bool
 	// Child is set if a call of another run has created the run.
 	Child bool
+	// BacklogExempt is set if a seller must not refuse the run for overload.
+	BacklogExempt bool
 	// Definition is the candidate or the pinned revision that the run carries, or nil; see Agent.
 	Definition *agent.Agent
 	Candidate  bool

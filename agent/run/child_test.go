@@ -228,3 +228,21 @@ func TestChild_NeverBlocked(t *testing.T) {
 		}
 	})
 }
+
+// A seller must not refuse a child run for overload, because its parent has been accepted.
+func TestChild_BacklogExempt(t *testing.T) {
+	w := mustWorld(t, tenancy.Quotas{})
+	parent := w.mustLease(t, text("delegates"))
+	w.mustAppend(t, parent, 1, started())
+	child := w.mustChild(t, w.mustCall(t, parent, 2, agentID))
+
+	for lease, want := range map[run.Lease]bool{parent: false, child: true} {
+		work, err := w.runs.Load(t.Context(), lease)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if work.BacklogExempt != want {
+			t.Errorf("child: %v: got BacklogExempt %v, want %v", work.Child, work.BacklogExempt, want)
+		}
+	}
+}

@@ -346,8 +346,9 @@ type Meta struct {
 	LastTurn string
 
 	Chat *ChatKey // set by OpenChat
-	// Scheduled is set for the run of a schedule or a trigger, which is never refused for overload.
-	Scheduled bool
+	// BacklogExempt is set for the run of a schedule or a trigger, and for a run that a peer has marked
+	// so. Such a run is never refused for overload, here or at a seller.
+	BacklogExempt bool
 	// EventKey identifies a trigger's event. A tenant gets one run for it, whatever the request.
 	EventKey string
 	// RetryOf is the event's failed run, from which the new run takes EventKey over.

@@ -138,7 +138,7 @@ func (s *Service) accept(ctx context.Context, v *stored, e *trigger.Event, meta 
 		return result, err
 	}
 
-	meta.Scheduled = true
+	meta.BacklogExempt = true
 	r, duplicate, _, err := s.o.Runs.Create(ctx, by, agentID, req, meta)
 	if err != nil {
 		return result, err

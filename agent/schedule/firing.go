@@ -151,7 +151,7 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 		return err
 	}
 	req.IdempotencyKey = fmt.Sprintf("schedule/%s/%s", v.ID, at.UTC().Format(time.RFC3339))
-	r, _, _, err := s.o.Runs.Create(ctx, by, agentID, req, run.Meta{Traceparent: event.NewTraceparent(), Scheduled: true})
+	r, _, _, err := s.o.Runs.Create(ctx, by, agentID, req, run.Meta{Traceparent: event.NewTraceparent(), BacklogExempt: true})
 	switch {
 	case err == nil:
 		a.RunID = r.ID

@@ -271,7 +271,7 @@ func (s *Service) TriggerWithEvent(
 	}
 
 	req.IdempotencyKey, by.Idem = key, nil
-	meta.Scheduled = true
+	meta.BacklogExempt = true
 	r, _, index, err := s.o.Runs.Create(ctx, by, agentID, req, meta)
 	return r, index, err
 }

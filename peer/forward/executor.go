@@ -150,6 +150,9 @@ func (e *Executor) take(ctx context.Context, by *Caller, a *inbound.Arrival) (ta
 	case taken.Refused != nil:
 		why := taken.Refused.Error
 		f := &fault.Error{Code: fault.Code(why.Code), Message: why.Message, Details: why.Details}
+		if unfit != nil {
+			f.RetryAfter = fault.Of(unfit).RetryAfter
+		}
 		cause := errors.Unwrap(unfit) // for this side only, and not recorded
 		return taken, index, e.o.Queries.ErrorForPeer(f).With("refused_attempt", taken.Refused.Attempt).Because(cause)
 	}
@@ -221,6 +224,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	meta.Hops = new(by.Claims.Hops)
 	meta.MultiHopWaiting = o.MultiHopWaiting
 	meta.ResumeOf = o.ResumeOf
+	meta.BacklogExempt = o.BacklogExempt
 
 	var via []string
 	for _, actor := range by.Claims.Actors {

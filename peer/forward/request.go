@@ -74,6 +74,7 @@ func (r *relay) request(peer *registry.Peer, c *content) ([]byte, error) {
 			CheckApprovals:  it.ExplicitTooling,
 			Conversation:    it.Turn,
 			ResumeOf:        it.ResumeOf,
+			BacklogExempt:   it.BacklogExempt,
 			FirstOrigin:     it.Brokering.FirstOrigin,
 			SeparateMemory:  it.Brokering.SeparateMemory,
 		},

@@ -76,6 +76,9 @@ type Sender struct {
 	Conversation *run.TurnOf `json:"conversation,omitempty"`
 	// ResumeOf is the ended run at the receiver that this one continues.
 	ResumeOf string `json:"resume_of,omitempty"`
+	// BacklogExempt says that the run is a child run, a resume, or the run of a schedule or a trigger,
+	// which the receiver doesn't refuse for overload.
+	BacklogExempt bool `json:"backlog_exempt,omitempty"`
 	// FirstOrigin and SeparateMemory are those of run.Brokering.
 	FirstOrigin    string `json:"first_origin,omitempty"`
 	SeparateMemory bool   `json:"separate_memory,omitempty"`

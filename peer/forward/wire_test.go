@@ -280,14 +280,18 @@ func (c *cutBody) Read(p []byte) (int, error) {
 
 func answer(v any, err error) *http.Response {
 	status, body := http.StatusOK, v
+	header := http.Header{}
 	if err != nil {
 		f := fault.Of(err)
 		status = map[fault.Code]int{fault.NotFound: 404, fault.Conflict: 409, fault.Forbidden: 403, fault.Unauthorized: 401, fault.RateLimited: 429, fault.InvalidRequest: 400}[f.Code]
 		if status == 0 {
 			status = 500
 		}
+		if f.RetryAfter > 0 {
+			header.Set("Retry-After", strconv.Itoa(int(f.RetryAfter.Seconds())))
+		}
 		body = map[string]any{"error": map[string]any{"code": f.Code, "message": f.Message, "details": f.Details}}
 	}
 	raw, _ := json.Marshal(body)
-	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(string(raw)))}
+	return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(strings.NewReader(string(raw)))}
 }

@@ -9,7 +9,12 @@ import (
 )
 
 // checkBacklog refuses a run that would wait too long behind the earlier runs of its buyer.
-func (s *Service) checkBacklog(ctx context.Context, in *Inbound) error {
+func (s *Service) checkBacklog(ctx context.Context, a *Arrival) error {
+	if a.Meta.BacklogExempt {
+		return nil
+	}
+
+	in := &a.Inbound
 	buyer := budget.Spender{BuyerID: in.Origin.BuyerID()}.Party()
 	return s.runs.CheckBacklog(ctx, &in.Create, buyer, func(r storage.Reader) (run.RunOptions, error) {
 		trial := *in

@@ -228,7 +228,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		}
 		a.Prefix = append(a.Prefix, kept)
 	}
-	if err := s.checkBacklog(ctx, &a.Inbound); err != nil {
+	if err := s.checkBacklog(ctx, a); err != nil {
 		return nil, err
 	}
 	return &a.Inbound, s.inspectFiles(ctx, a)

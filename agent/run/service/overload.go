@@ -71,7 +71,7 @@ func (s *Service) CheckBacklog(
 
 // checkOwnBacklog is CheckBacklog for a run that a principal of the tenant asks for.
 func (s *Service) checkOwnBacklog(ctx context.Context, a *CreateArgs, meta *run.Meta) error {
-	if meta.Scheduled {
+	if meta.BacklogExempt {
 		return nil
 	}
 

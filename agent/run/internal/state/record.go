@@ -37,6 +37,8 @@ type Record struct {
 	Replay *run.Replay `json:"replay,omitempty"`
 	// TriggerID is the trigger whose event has started the run.
 	TriggerID string `json:"trigger_id,omitempty"`
+	// BacklogExempt is Meta.BacklogExempt.
+	BacklogExempt bool `json:"backlog_exempt,omitempty"`
 }
 
 // EncodeRecord completes an encoded record with the times and the options, which it puts in front.
