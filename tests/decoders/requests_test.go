@@ -44,7 +44,7 @@ func (f format) perByte() int {
 		return 350
 	case strings.Contains(f.template, `put_schema":`) && f.route != messagesRoute: // the schema is compiled
 		return 400
-	case strings.Contains(f.template, "extra_content"): // its tokens are counted
+	case strings.Contains(f.template, "extra_content"): // policy scans each of its values
 		return 250
 	}
 	return usualPerByte
