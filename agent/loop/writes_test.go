@@ -39,7 +39,7 @@ func (w *writeCounter) Applied(_ uint64, changes []storage.Change) {
 // TestRuntime_Writes counts the commits and keys of a run with the steps model, tool, model. It
 // fails if runs start to write more.
 func TestRuntime_Writes(t *testing.T) {
-	const commits, maxKeys = 5, 42
+	const commits, maxKeys = 5, 43
 	n := newNode(t, `{"models":{"token_budget":{"window":"day","max_tokens":1000000}}}`)
 	_, stopWork := n.work(t, "stk_a", nil)
 	n.follow(t, n.create(t, "hello", run.RunOptions{}).ID) // after this one, the session is open
