@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime/debug"
@@ -122,6 +123,20 @@ func (w *worker) valid() error {
 	return nil
 }
 
+// requestGuard returns the check that precedes each HTTP request of the effects under interruptible.
+// An effect may send long after it began: after a handshake, a wait for a connection, or a failed backend.
+func (w *worker) requestGuard(interruptible context.Context) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if interruptible.Err() != nil { // only what cleans up is still sent, such as a call's cancellation
+			return nil
+		}
+		if w.r.o.Leases.Valid(ctx, w.lease) != nil {
+			return cmp.Or(context.Cause(ctx), errSignaled)
+		}
+		return nil
+	}
+}
+
 // guard converts a panic into a failure of the run, as far as the run can still be ended.
 func (w *worker) guard(do func() (Action, error)) (action Action, err error) {
 	defer func() {
@@ -166,6 +181,7 @@ func (w *worker) renewLocked(deadline time.Time) {
 		w.cut(nil)
 	}
 	ctx, cut := context.WithCancelCause(connlimit.WithOwner(w.r.ctx, w.lease.TenantID))
+	ctx = connlimit.WithGuard(ctx, w.requestGuard(ctx))
 	w.interruptible = ctx
 	w.ctx, w.cut, w.ended = ctx, cut, func() {}
 	if !deadline.IsZero() {

@@ -141,6 +141,7 @@ func (s *Sessions) renewing(ctx context.Context) error {
 	defer next.Stop()
 
 	failures := zaplog.NewLimiter(time.Minute)
+	timeouts := 0 // in a row, with a leader at another node
 	for {
 		var due time.Time // of a periodic renewal
 		select {
@@ -154,6 +155,7 @@ func (s *Sessions) renewing(ctx context.Context) error {
 		}
 		switch err := s.renew(ctx); {
 		case err == nil:
+			timeouts = 0
 			if !due.IsZero() {
 				s.relax(time.Since(due))
 			}
@@ -164,9 +166,23 @@ func (s *Sessions) renewing(ctx context.Context) error {
 			if _, ok := failures.Allow(""); ok {
 				s.log.Warn("failed to send node heartbeat to the cluster; retrying", zap.Error(err))
 			}
+			if errors.Is(err, context.DeadlineExceeded) && s.followsLeader() {
+				timeouts++
+			}
+			if timeouts > 1 {
+				// The leader may be applying renewals whose responses come too late. The workers would wait
+				// forever, so the session has to expire.
+				timeouts = 0
+				retry.Wait(ctx, nil, s.ttl/2)
+			}
 			next.Reset(s.ttl / 20)
 		}
 	}
+}
+
+func (s *Sessions) followsLeader() bool {
+	status := s.store.Status()
+	return status.Role != storage.Leader && status.Leader != ""
 }
 
 // renew attempts one renewal. It gives up when a response would be too old to confirm the session.

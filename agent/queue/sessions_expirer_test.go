@@ -146,3 +146,25 @@ func TestSessionExpirer_LeaderPaused(t *testing.T) {
 		}
 	})
 }
+
+// A node whose renewals arrive, but never confirm its session, can't work. It must not keep its runs.
+func TestSessionExpirer_UnconfirmedRenewals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDesk()
+		defer d.Close()
+		w := queue.NewSessionExpirer(queue.ExpirerOptions{Store: d.Store, Commands: d.commands})
+		defer w.Close()
+		d.Start()
+		l := &link{Store: d.Store}
+		s := open(d, l, newClock(), "stk_a")
+		defer s.Close()
+		session := s.ID()
+
+		l.deaf.Store(true)
+		defer l.deaf.Store(false)
+		time.Sleep(3 * ttl)
+		if got := d.session(t, session); !got.Ended {
+			t.Errorf("got %+v, want an ended session", got)
+		}
+	})
+}

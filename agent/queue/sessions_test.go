@@ -22,6 +22,7 @@ type link struct {
 	storage.Store
 	cut     atomic.Bool                   // commands find no leader
 	full    atomic.Bool                   // renewals are refused for lack of space
+	deaf    atomic.Bool                   // commands reach the leader at another node, but get no response
 	late    atomic.Pointer[chan struct{}] // responses wait for this
 	muted   atomic.Bool                   // changes are not reported
 	leaving func()                        // called before a watch ends
@@ -37,10 +38,21 @@ func (l *link) Do(ctx context.Context, cmd storage.Command) (any, uint64, error)
 		return nil, 0, fault.New(fault.Unavailable, "full").With("service", "disk")
 	}
 	result, index, err := l.Store.Do(ctx, cmd)
+	if l.deaf.Load() {
+		<-ctx.Done()
+		return nil, 0, fault.New(fault.Unavailable, "no response").With("service", "quorum").Because(ctx.Err())
+	}
 	if late := l.late.Load(); late != nil {
 		<-*late
 	}
 	return result, index, err
+}
+
+func (l *link) Status() storage.Status {
+	if l.deaf.Load() {
+		return storage.Status{Role: storage.Follower, Leader: "another"}
+	}
+	return l.Store.Status()
 }
 
 func (l *link) Watch(prefix string, w storage.Watcher) func() {

@@ -52,6 +52,14 @@ func WithStreamOwner(ctx context.Context, owner string) context.Context {
 	return WithOwner(ctx, owner+"/streams")
 }
 
+type guardKey struct{}
+
+// WithGuard returns a context whose requests call guard once they have their slot, for which they may
+// have waited long. guard may block. If it returns an error, the request isn't sent.
+func WithGuard(ctx context.Context, guard func(context.Context) error) context.Context {
+	return context.WithValue(ctx, guardKey{}, guard)
+}
+
 // Transport is the part of http.Transport that Outbound uses.
 type Transport interface {
 	http.RoundTripper
@@ -75,7 +83,7 @@ type transport struct {
 func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	owner := cmp.Or(Owner(ctx), req.URL.Host)
-	if err := t.out.acquire(ctx, owner); err != nil {
+	if err := t.out.admit(ctx, owner); err != nil {
 		// GetConn without GotConn tells the caller that nothing was sent.
 		if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.GetConn != nil {
 			trace.GetConn(req.URL.Host)
@@ -106,6 +114,24 @@ func (b *body) Close() error {
 	b.stop()
 	defer b.release()
 	return b.ReadCloser.Close()
+}
+
+// admit acquires a slot for a request that its guard lets pass.
+func (o *Outbound) admit(ctx context.Context, owner string) error {
+	if err := o.acquire(ctx, owner); err != nil {
+		return err
+	}
+
+	guard, _ := ctx.Value(guardKey{}).(func(context.Context) error)
+	if guard == nil {
+		return nil
+	}
+
+	err := guard(ctx)
+	if err != nil {
+		o.release(owner)
+	}
+	return err
 }
 
 // acquire waits until owner has one more request slot, or until ctx ends.
