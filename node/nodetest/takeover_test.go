@@ -45,10 +45,10 @@ func TestTakeover_NoFurtherRequest(t *testing.T) {
 	api := c.Node(0).Client()
 	config := fmt.Appendf(nil, `{"url":"%s/order","timeout_ms":120000}`, shop.URL)
 	eventually(t, time.Minute, func(ctx context.Context) error {
-		if _, _, err := api.PutTool(ctx, "tool.pay", client.Tool{Kind: "http", Config: config}); err != nil {
+		if _, err := api.PutTool(ctx, "tool.pay", client.Tool{Kind: "http", Config: config}); err != nil {
 			return err
 		}
-		_, _, err := api.PutAgent(ctx, "agt_clerk", client.Agent{ToolIDs: []string{"tool.pay"}})
+		_, err := api.PutAgent(ctx, "agt_clerk", client.Agent{ToolIDs: []string{"tool.pay"}})
 		return err
 	})
 
