@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -51,9 +52,9 @@ func (f *FloorRaiser) Try(ctx context.Context) *fault.Error {
 	switch {
 	case len(responding) > 0:
 		return waitsFor("Store version %d can't be upgraded node by node. Stop %s, and start %s with this release.",
-			inUse, fault.Enumerate(responding), pronounFor(responding))
+			inUse, listOf(responding), pronounFor(responding))
 	case len(recentlySilent) > 0:
-		return waitsFor("Store version %d is about to be upgraded without %s.", inUse, fault.Enumerate(recentlySilent))
+		return waitsFor("Store version %d is about to be upgraded without %s.", inUse, listOf(recentlySilent))
 	}
 
 	return f.raise(ctx, inUse, len(outdated) == 0)
@@ -131,6 +132,15 @@ func waitsFor(format string, args ...any) *fault.Error {
 
 func errNoLeader() error {
 	return fault.New(fault.Unavailable, "The cluster has no leader.").With("service", "quorum")
+}
+
+// listOf returns "a, b and c". There must be at least one stack id.
+func listOf(stackIDs []string) string {
+	last := len(stackIDs) - 1
+	if last == 0 {
+		return stackIDs[0]
+	}
+	return strings.Join(stackIDs[:last], ", ") + " and " + stackIDs[last]
 }
 
 func pronounFor(stackIDs []string) string {

@@ -151,13 +151,16 @@ func (u *upgradeTrial) exportStatement(t *testing.T, group, name string) {
 	u.mustOperate(t, u.globex, u.globex.AdminKey(t), group, "statement", "acme", "--month", month, "--export", u.path(name))
 }
 
+// awaitAgreed waits until both sides have agreed on a run's line, and returns the buyer's receipt.
 func (u *upgradeTrial) awaitAgreed(t *testing.T, runID string) harness.Answer {
 	t.Helper()
 	var receipt harness.Answer
-	await(t, u.tenant.Client, "GET", "/v1/runs/"+runID+"/receipt", nil, func(a harness.Answer) bool {
-		receipt = a
-		return a.Str("receipt.state") == "agreed"
-	})
+	for _, side := range []*harness.Tenant{u.seller, u.tenant} {
+		await(t, side.Client, "GET", "/v1/runs/"+runID+"/receipt", nil, func(a harness.Answer) bool {
+			receipt = a
+			return a.Str("receipt.state") == "agreed"
+		})
+	}
 	return receipt
 }
 

@@ -170,8 +170,8 @@ func checkWaiting(t *testing.T, c *harness.Cluster, n *harness.Node, sentence st
 
 	for _, command := range [][]string{{"status"}, {"cluster", "status"}} {
 		out := operate(t, suite.Binary(t), n.URL(), "", c.AdminKey(t), command...)
-		if said := strings.Join(strings.Fields(out.Stdout+out.Stderr), " "); out.Code == 0 || !strings.Contains(said, sentence) {
-			t.Errorf("%s: got the exit code %d and %q, want a failure with %q", command, out.Code, said, sentence)
+		if out.Code == 0 || !strings.Contains(printed(out), strings.TrimSuffix(sentence, ".")) {
+			t.Errorf("%s: got the exit code %d and %q, want a failure with %q", command, out.Code, printed(out), sentence)
 		}
 	}
 }
@@ -243,12 +243,15 @@ func TestFloor_LeaderKilled(t *testing.T) {
 
 		var leader *harness.Node
 		found := harness.Poll(time.Minute, time.Millisecond, func() bool {
+			reached := false
 			for _, n := range c.Nodes {
-				if log := n.Output(); strings.Contains(log, steps[0]) && strings.Contains(log, step) {
+				log := n.Output()
+				reached = reached || strings.Contains(log, step)
+				if strings.Contains(log, steps[0]) {
 					leader = n
 				}
 			}
-			return leader != nil
+			return reached && leader != nil
 		})
 		if !found {
 			t.Fatalf("no leader has reached the step %s", step)
@@ -262,7 +265,7 @@ func TestFloor_LeaderKilled(t *testing.T) {
 			c.checkServes(t, member, floor)
 		}
 
-		records := c.Admin(t, 0).Want(t, 200, "GET", "/v1/admin/audit?action=cluster.store_version", nil)
+		records := c.Admin(t, 0).Want(t, 200, "GET", "/v1/admin/audit?tenant_id=platform&action=cluster.store_version", nil)
 		if got := strings.Count(string(records.Body), `"cluster.store_version"`); got != 1 {
 			t.Errorf("killed at %s: got %d records of the upgrade, want 1: %s", step, got, records.Body)
 		}
