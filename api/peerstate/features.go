@@ -50,8 +50,8 @@ func WithoutFeature(name string) string {
 		"check":            "a test of the peering skips its test runs",
 		"final_ack":        "a result that arrives too late isn't marked as late",
 		"receipts":         "runs aren't signed, and appear on no statement",
-		"buyer_faults":     "the fee is owed for some failures that are otherwise free",
-		"refined_fees":     "the fee is owed for some failures of tools and limits",
+		"buyer_faults":     "as a seller, the peer charges for some failures that are otherwise free",
+		"refined_fees":     "as a seller, the peer charges for some failures of tools and limits",
 		"time_limits":      "runs can't adopt the time limit of the peer's agent",
 		"settlement":       "lost runs aren't void, and disputes can't be adjusted",
 	}[name]

@@ -87,8 +87,9 @@ func (f *FloorRaiser) probe(ctx context.Context, members []registry.Member) (res
 	}
 
 	states := f.m.probeAll(ctx, describeTimeout)
+	followers := f.m.o.Log.Followers() // an overloaded member may miss its probes, and still replicate
 	for _, member := range members {
-		responds := states.of(member.ServerID) != nil
+		responds := states.of(member.ServerID) != nil || followers[member.ServerID].KeptUp > 0
 		silence := since(f.silentSince, member.ServerID, !responds, f.now())
 
 		switch {
