@@ -64,8 +64,8 @@ func (s *Service) CheckBacklog(
 	}
 
 	return fault.New(fault.RateLimited,
-		"Too many runs are waiting for a worker: this run would wait for about %d ms of its timeout of %d ms. "+
-			"Retry later, or set a longer run_options.timeout_ms.", outlook.Expected.Milliseconds(), options.TimeoutMS).
+		"Too many runs are waiting for a worker: this run would wait for about %d ms, more than a quarter of its "+
+			"timeout of %d ms. Retry later, or set a longer run_options.timeout_ms.", outlook.Expected.Milliseconds(), options.TimeoutMS).
 		With("limit", run.BacklogLimit).After(min(max(excess, time.Second), time.Minute))
 }
 

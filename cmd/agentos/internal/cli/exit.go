@@ -338,6 +338,9 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 		if e.Details["peer"] != nil || e.Details["service"] != nil { // not the tenant's limit
 			return ExitLimit, ""
 		}
+		if e.Details["limit"] == "backlog" {
+			return ExitLimit, "no quota was reached; retry later, or give the run a longer --timeout"
+		}
 		if e.Details["limit"] == "budget.max_concurrent_runs" {
 			return ExitLimit, "the tenant's administrator can change the limit with agentos budgets put --max-runs"
 		}
