@@ -14,7 +14,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// KeepSecrets replaces the members of t's config that are as RedactConfig shows them by the stored
+// KeepSecrets replaces the members of t's config that are as Redact shows them by the stored
 // ones. The rest of the config must be unchanged, so that a caller who doesn't know a secret can't
 // have it sent to another server, or with other requests. It gives by a precondition, so that the put
 // can't bring back a secret that is replaced meanwhile.

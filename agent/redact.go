@@ -72,11 +72,8 @@ func maskOAuth(value json.RawMessage) json.RawMessage {
 	return masked
 }
 
-// RedactConfig returns a tool's config in a form that may be shown. It masks the signing and OAuth
+// shownConfig returns a tool's config in a form that may be shown. It masks the signing and OAuth
 // secrets and the values of all headers.
-func RedactConfig(config json.RawMessage) json.RawMessage { return shownConfig(&Tool{Config: config}) }
-
-// shownConfig is RedactConfig for a tool whose kind is known.
 func shownConfig(t *Tool) json.RawMessage {
 	members := membersOf(t.Config)
 	changed := false

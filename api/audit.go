@@ -49,7 +49,7 @@ func (c *call) listAudit() error {
 		return err
 	}
 	filter := strings.Join([]string{c.query.Get("action"), c.query.Get("from"), c.query.Get("to"), c.query.Get("order")}, "\n")
-	if f.Principal != "" { // cursors of earlier releases lack it
+	if f.Principal != "" { // without a principal, a cursor's filter has four parts
 		filter += "\n" + f.Principal
 	}
 	if f.After, err = auditPlace(cursor, chain, filter); err != nil {

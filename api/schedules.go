@@ -114,6 +114,6 @@ func (c *call) triggerSchedule() error {
 		return err
 	}
 
-	r, index, err := c.s.o.Schedules.TriggerWithEvent(c.ctx(), c.actor(), scheduleID, c.key, event, c.meta())
+	r, index, err := c.s.o.Schedules.Trigger(c.ctx(), c.actor(), scheduleID, c.key, event, c.meta())
 	return c.result(index, err, http.StatusCreated, member{"run", r})
 }

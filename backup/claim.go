@@ -96,7 +96,7 @@ func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
 		if old == nil || !old.lost(t.LastBackup, a.Found) {
 			return false, nil
 		}
-		t.pause(t.ForeignBackup, true, tx.Now()) // a copy that runs an earlier release ignores the marker
+		t.pause(t.ForeignBackup, true, tx.Now()) // a copy has written in spite of the marker
 		return false, c.write(tx, t, tenancy.By{}, "", nil)
 	}
 

@@ -42,17 +42,13 @@ const (
 	stepsNote = "[%d earlier tool calls and their results are left out.]\n"
 )
 
-// BuildContext returns the cut with which history has at most budget bytes, as Size counts them.
+// buildContext returns the cut with which history has at most budget bytes, as Size counts them.
 // It is a pure function. The task and the newest step always stay, so the result can exceed a
 // budget that is too small for them.
 //
 // from is the cut of the previous request, or the zero Cut. Nothing that it leaves out comes back,
 // and it is returned unchanged as long as it fits. Otherwise it advances in large blocks. Most
 // requests therefore begin with the previous one, which is what prompt caches need.
-func BuildContext(history []Message, task int, from Cut, budget int) Cut {
-	return buildContext(nil, history, task, from, budget)
-}
-
 func buildContext(cache *memo.Memo, history []Message, task int, from Cut, budget int) Cut {
 	b := builder{memo: cache, history: history, task: task, newest: newestStep(history, task), cut: from}
 	b.cut.NewestBytes = 0

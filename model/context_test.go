@@ -49,7 +49,7 @@ func (s *session) step(arguments int, results ...int) {
 }
 
 func (s *session) request(budget int) []model.Message {
-	s.cut = model.BuildContext(s.history, s.task, s.cut, budget)
+	s.cut = model.BuildContext(nil, s.history, s.task, s.cut, budget)
 	return s.cut.Apply(s.history, s.task)
 }
 

@@ -16,7 +16,7 @@ import (
 const maxShortened = 7
 
 // History describes the messages of a run's call, which the gateway fits into the context of each
-// model with BuildContext. The history is what follows the leading system messages and Pinned.
+// model with buildContext. The history is what follows the leading system messages and Pinned.
 type History struct {
 	// Pinned is how many messages after the system messages are always sent.
 	Pinned int

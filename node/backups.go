@@ -78,7 +78,7 @@ func (n *Node) backup(ctx context.Context, request backup.Request) (*replica.Bac
 		return nil, err
 	}
 	return n.w.files.Backup(ctx, request, func(files replica.Patcher) (*replica.Backup, error) {
-		return n.w.replica.BackupPatched(ctx, raw, files)
+		return n.w.replica.Backup(ctx, raw, files)
 	})
 }
 

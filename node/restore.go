@@ -127,18 +127,6 @@ func (d *dataDir) plan(r renewal) error {
 // ErrBackup is returned for a backup that can't be restored.
 var ErrBackup = replica.ErrBackup
 
-// Restore creates a node in o.DataDir, which must be empty, from a backup. The node is the first of a new cluster with
-// the old one's organisation, CA, tenants, keys and runs, but a new cluster id and store epoch. It needs the old
-// cluster's seal key. The directory becomes a node's only when it is complete: an error leaves nothing behind, and what a
-// crash leaves can't be started and is replaced by the next attempt.
-func Restore(o Options, backup io.Reader) (clusterID string, index uint64, err error) {
-	r, err := RestoreCluster(o, backup)
-	if err != nil {
-		return "", 0, err
-	}
-	return r.ClusterID, r.Index, nil
-}
-
 // Restored describes a restored cluster.
 type Restored struct {
 	Organization  string `json:"organization"`
@@ -173,12 +161,12 @@ func (r *Restored) listPartners(s storage.Reader) error {
 	return err
 }
 
-// RestoreCluster is like Restore, and also returns what the cluster's partners have to be told.
-func RestoreCluster(o Options, backup io.Reader) (*Restored, error) {
-	return RestoreWithFiles(context.Background(), o, backup, BackupFiles{})
-}
-
-// RestoreWithFiles is like RestoreCluster, with choices for the files of a file bucket.
+// RestoreWithFiles creates a node in o.DataDir, which must be empty, from a backup. The node is the
+// first of a new cluster with the old one's organisation, CA, tenants, keys and runs, but a new cluster
+// id and store epoch. It needs the old cluster's seal key. files has the choices for a file bucket.
+//
+// The directory becomes a node's only when it is complete: an error leaves nothing behind, and what a
+// crash leaves can't be started and is replaced by the next attempt.
 func RestoreWithFiles(ctx context.Context, o Options, backup io.Reader, files BackupFiles) (*Restored, error) {
 	o.Init = true
 	n, err := idle(o)

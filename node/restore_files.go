@@ -63,7 +63,7 @@ func (n *Node) newRestorer(ctx context.Context, f BackupFiles, note *BackupNote,
 func (n *Node) restoreStore(
 	ctx context.Context, o replica.Options, stackID string, from io.Reader, files *bucket.Restorer,
 ) (index uint64, err error) {
-	return replica.RestorePatched(o, from, func(tx storage.Tx, patches replica.Values) error {
+	return replica.Restore(o, from, func(tx storage.Tx, patches replica.Values) error {
 		if err := readable(tx, stackID, n.o.StoreVersion); err != nil {
 			return err
 		}

@@ -42,14 +42,10 @@ type BackupReport struct {
 	MissingFiles *MissingFiles `json:"missing_files,omitempty"`
 }
 
-// VerifyBackup restores a backup into a temporary directory, which it removes, and checks everything that a restore relies on: all checksums,
-// the seal key, the CA, and the audit chains of all tenants. It needs the seal key's settings in o and as much disk space as the store takes.
-// For an incomplete backup, it returns both the report and an error.
-func VerifyBackup(o Options, backup io.Reader) (report *BackupReport, err error) {
-	return VerifyWithFiles(context.Background(), o, backup, BackupFiles{})
-}
-
-// VerifyWithFiles is like VerifyBackup, and uses Open and Progress of files.
+// VerifyWithFiles restores a backup into a temporary directory, which it removes, and checks everything
+// that a restore relies on: all checksums, the seal key, the CA, and the audit chains of all tenants. It
+// needs the seal key's settings in o and as much disk space as the store takes, and uses Open and
+// Progress of files. For an incomplete backup, it returns both the report and an error.
 func VerifyWithFiles(ctx context.Context, o Options, from io.Reader, files BackupFiles) (report *BackupReport, err error) {
 	n, err := idle(o)
 	if err != nil {

@@ -93,9 +93,7 @@ func (w *backupWriter) patches(ctx context.Context, r storage.Reader) (patches [
 	summary := replica.Patch{
 		Keys: func(yield func(string, int) bool) { yield(backup.SummaryKey, summaryBytes) }, Values: w.writeSummary,
 	}
-	drop := w.patch(ctx, nil)
-	drop.Drop = allKeys
-	return append(patches, summary, drop), err
+	return append(patches, summary), err
 }
 
 // embedFiles returns the patches of a self-contained backup. It looks for an outage first, because the

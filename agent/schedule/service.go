@@ -236,13 +236,10 @@ func (s *Service) setStatus(ctx context.Context, by tenancy.Actor, scheduleID, s
 // Trigger creates a run at once, whatever else the schedule says. The run belongs to by,
 // and is bound by the schedule's policy context too. Requests with the same key, unless it is
 // empty, create one run.
-func (s *Service) Trigger(ctx context.Context, by tenancy.Actor, scheduleID, key string, meta run.Meta) (*run.Run, uint64, error) {
-	return s.TriggerWithEvent(ctx, by, scheduleID, key, nil, meta)
-}
-
-// TriggerWithEvent is Trigger with an event, which may be nil. The event must match the trigger's
-// rule. It isn't counted, and doesn't make a later delivery a duplicate.
-func (s *Service) TriggerWithEvent(
+//
+// The event, which may be nil, must match the trigger's rule. It isn't counted, and doesn't make a later
+// delivery a duplicate.
+func (s *Service) Trigger(
 	ctx context.Context, by tenancy.Actor, scheduleID, key string, e *trigger.Event, meta run.Meta,
 ) (*run.Run, uint64, error) {
 	v, index, err := s.records.Get(ctx, storage.Read{}, by.Auth.TenantID, scheduleID)

@@ -51,7 +51,7 @@ func (s *Service) resolveEvent(ctx context.Context, auth *tenancy.Auth, v *Sched
 		if err := former.checkTriggerScope(auth); err != nil {
 			return err
 		}
-		v.Event = cmp.Or(v.Event, former.Event) // an older client drops the field between a get and a put
+		v.Event = cmp.Or(v.Event, former.Event) // a put that omits the field keeps it
 	}
 	if v.Cron != "" {
 		v.Event = nil

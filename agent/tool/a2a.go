@@ -382,12 +382,3 @@ func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage,
 	}
 	return nil, err
 }
-
-// A2AText returns the text of an outside agent's output, if that has nothing else. A2AResultOf has the rest.
-func A2AText(output json.RawMessage) (text string, ok bool) {
-	var c *a2a.Content
-	if json.Unmarshal(output, &c) != nil || c == nil || len(c.Data)+len(c.Files) > 0 {
-		return "", false
-	}
-	return c.Text, true
-}

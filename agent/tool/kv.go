@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
@@ -62,11 +61,6 @@ func IsPrivateNamespace(namespace string) bool {
 // IsRunMemory reports whether runs write to a namespace.
 func IsRunMemory(namespace string) bool {
 	return namespace == kvNamespace || strings.HasPrefix(namespace, kvNamespace+".")
-}
-
-// SharesMemory reports whether a partner's runs of a would use the same key-value memory as other runs.
-func SharesMemory(a *agent.Agent) bool {
-	return ownerShares(a) && (slices.Contains(a.ToolIDs, KVGet) || slices.Contains(a.ToolIDs, KVPut))
 }
 
 func ownerShares(a *agent.Agent) bool {

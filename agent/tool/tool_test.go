@@ -169,7 +169,10 @@ func TestWebhook_Invoke(t *testing.T) {
 	if _, _, err := set.Invoke(t.Context(), busy.Invocation("tnt_a", "tcall_1")); !fault.Is(err, fault.RateLimited) || fault.Of(err).RetryAfter != 7*time.Second {
 		t.Errorf("err %v", err)
 	}
-	if shown := tool.Redact(signed.Tool.Config); strings.Contains(string(shown), "s3cret") || !strings.Contains(string(shown), s.URL) {
+
+	redacted := agent.Tool{Kind: signed.Tool.Kind, Config: signed.Tool.Config}
+	agent.Redact(&redacted)
+	if shown := redacted.Config; strings.Contains(string(shown), "s3cret") || !strings.Contains(string(shown), s.URL) {
 		t.Errorf("shown %s", shown)
 	}
 }

@@ -285,7 +285,3 @@ func (w *Webhook) Repeatable(t *agent.Tool, _ json.RawMessage) bool { return t.I
 
 // shownSecret is shown in place of secrets.
 const shownSecret = agent.ShownSecret
-
-// Redact returns a tool's config in a form that may be shown. It masks the signing secret and the values of all headers, any of
-// which may be a credential.
-func Redact(config json.RawMessage) json.RawMessage { return agent.RedactConfig(config) }

@@ -206,7 +206,9 @@ func TestConfig(t *testing.T) {
 	}
 	stored, _, err := w.catalog.GetTool(t.Context(), storage.Read{}, tenantID, toolID)
 	w.must(err)
-	if shown := string(agent.RedactConfig(stored.Config)); !strings.Contains(shown, `"client_secret":"********"`) {
+	redacted := agent.Tool{Kind: stored.Kind, Config: stored.Config}
+	agent.Redact(&redacted)
+	if shown := string(redacted.Config); !strings.Contains(shown, `"client_secret":"********"`) {
 		t.Errorf("the config is shown as %s", shown)
 	}
 	if len(stored.LeftOut) != 1 || !strings.Contains(stored.LeftOut[0].Reason, command) {

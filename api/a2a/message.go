@@ -141,7 +141,7 @@ func (q *request) create(ctx context.Context, m *message) (taskID string, err er
 	from := &client.RunContext{Channel: "a2a", Metadata: map[string]any{messageIDKey: m.MessageID}}
 	keyed, create := q.api.With(client.Call{IdempotencyKey: key}), client.RunCreate{Input: in, Context: from, Conversation: &turn}
 	run, err := keyed.CreateRun(ctx, q.AgentID, create)
-	if fault.Is(err, fault.Conflict) { // an earlier release may have created the run, without the metadata
+	if fault.Is(err, fault.Conflict) { // the stored run may have been created without the metadata
 		from.Metadata = nil
 		run, err = keyed.CreateRun(ctx, q.AgentID, create)
 	}

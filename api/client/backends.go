@@ -136,12 +136,8 @@ func (c *Client) Tiers() *List[Tier] {
 	return &List[Tier]{c: c, path: "/v1/admin/tiers", plural: "tiers"}
 }
 
-// PutTier decides which models serve a tier, in the order in which they are tried. It removes a canary.
-func (c *Client) PutTier(ctx context.Context, tier string, models []string) (*Tier, error) {
-	return c.PutTierWithCanary(ctx, tier, models, nil)
-}
-
-// PutTierWithCanary is like PutTier, with a canary unless that is nil.
+// PutTierWithCanary decides which models serve a tier, in the order in which they are tried. If canary is
+// nil, it removes the tier's canary.
 func (c *Client) PutTierWithCanary(ctx context.Context, tier string, models []string, canary *Canary) (*Tier, error) {
 	type put struct {
 		Models []string `json:"models"`

@@ -205,7 +205,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, progress func(done, si
 // BackupOptions are the choices of BackupWith.
 type BackupOptions struct {
 	// AllowIncomplete leaves out the files that the file bucket doesn't serve, instead of failing. Only
-	// the backup itself says which: see node.VerifyBackup.
+	// the backup itself says which: see node.VerifyWithFiles.
 	AllowIncomplete bool
 	// Progress is that of Backup.
 	Progress func(done, size int64)

@@ -34,11 +34,6 @@ func (c *Client) GetFileBucket(ctx context.Context) (*FileBucket, error) {
 	return get[FileBucket](ctx, c, "file_bucket", "/v1/admin/file-bucket")
 }
 
-// PutFileBucket sets the bucket for new files. An access key always needs its SecretKey.
-func (c *Client) PutFileBucket(ctx context.Context, s3 BackupS3) (*FileBucket, error) {
-	return c.PutFileBucketSettings(ctx, FileBucketSettings{S3: s3})
-}
-
 // FileBucketSettings are the settings of a FileBucket.
 type FileBucketSettings struct {
 	S3 BackupS3 `json:"s3"`
@@ -46,7 +41,7 @@ type FileBucketSettings struct {
 	GracePeriodSeconds int64 `json:"grace_period_seconds,omitempty"`
 }
 
-// PutFileBucketSettings is PutFileBucket with all settings.
+// PutFileBucketSettings sets the bucket for new files. An access key always needs its SecretKey.
 func (c *Client) PutFileBucketSettings(ctx context.Context, v FileBucketSettings) (*FileBucket, error) {
 	body := map[string]FileBucketSettings{"file_bucket": v}
 	return change[FileBucket](ctx, c, http.MethodPut, "file_bucket", "/v1/admin/file-bucket", body)

@@ -85,9 +85,6 @@ func (c *Client) GetReceipt(ctx context.Context, runID string, q ReceiptQuery) (
 	return getWhole[Receipt](ctx, c, "/v1/runs/{run_id}/receipt", runID, query)
 }
 
-// Receipts lists the receipts of the tenant's runs, newest first.
-func (c *Client) Receipts() *List[Receipt] { return c.FindReceipts(ReceiptFilter{}) }
-
 // ReceiptFilter selects receipts. A field that is "" selects all.
 type ReceiptFilter struct {
 	// TenantID is the caller's own tenant if it is "". A platform administrator may name any.
@@ -102,8 +99,8 @@ type ReceiptFilter struct {
 	Role string
 }
 
-// FindReceipts is Receipts with a filter. Lines that are on no signed page have no receipt: each page
-// has them as ReceiptSummary values in "unsigned_lines"; see Page.Beside.
+// FindReceipts lists the receipts that f selects, newest first. Lines that are on no signed page have no
+// receipt: each page has them as ReceiptSummary values in "unsigned_lines"; see Page.Beside.
 func (c *Client) FindReceipts(f ReceiptFilter) *List[Receipt] {
 	query := url.Values{}
 	set(query, "tenant_id", f.TenantID)

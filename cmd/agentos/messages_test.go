@@ -107,7 +107,7 @@ func TestPeers_usable(t *testing.T) {
 //
 // Requirements: P1.
 func TestPeering_invitations(t *testing.T) {
-	out, _, _ := told(t, map[string]string{"GET /v1/federation/peerings": `{"peerings":[
+	out, _, _ := told(t, map[string]string{"GET /v1/federation/peerings": `{"requests":[],"peerings":[
 		{"peering_id":"prg_1","state":"invited","created_at":"2026-01-01T00:00:00Z","invitation_expires_at":"2026-01-02T00:00:00Z"},
 		{"peering_id":"prg_2","state":"invited","created_at":"2026-01-01T00:00:00Z","invitation_expires_at":"2999-01-02T00:00:00Z"}],"next_cursor":null}`}, "peerings", "list")
 	if !strings.Contains(out, "prg_1    expired") || !strings.Contains(out, "prg_2    invited") || !strings.Contains(out, "2999-01-02T00:00:00Z\n") {

@@ -33,7 +33,7 @@ func TestRevocation_BuyerFirst(t *testing.T) {
 		t.Fatalf("got a run that is %s (%+v) at the seller, want completed", r.Status, r.Error)
 	}
 	eventually(t, time.Minute, func(ctx context.Context) error { // the seller has its line
-		page, err := m.seller.Receipts().Page(ctx, "", 10)
+		page, err := m.seller.FindReceipts(client.ReceiptFilter{}).Page(ctx, "", 10)
 		var lines []client.ReceiptSummary
 		if err == nil {
 			err = page.Beside("unsigned_lines", &lines)

@@ -95,7 +95,7 @@ const (
 	memberKeys  = feature.MemberKeys
 	tokenKeys   = "cluster/join-tokens/"
 	secretKeys  = "cluster/join-secrets/"
-	transferKey = "cluster/office" // the requested transfer of leadership; the key is that of the first release
+	transferKey = "cluster/office" // the requested transfer of leadership
 	versionKey  = feature.VersionKey
 )
 

@@ -30,7 +30,6 @@ type PeeringCommands struct {
 	Accept       storage.Call[PeeringAccept, PeeringResult]
 	SetState     storage.Call[PeeringStateChange, PeeringResult]
 	SetExports   storage.Call[PeeringChange, Peering]
-	SetImports   storage.Call[PeeringChange, Peering]
 	SetAddresses storage.Call[PeeringChange, Peering]
 	SetCA        storage.Call[PeeringCA, Peering]
 
@@ -54,7 +53,6 @@ func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 		Join:         storage.Define(reg, "peering.join", joinPeering),
 		Accept:       storage.Define(reg, "peering.accept", accept),
 		SetExports:   storage.Define(reg, "peering.exports", setExports),
-		SetImports:   storage.Define(reg, "peering.imports", setImports),
 		SetAddresses: storage.Define(reg, "peering.addresses", setAddresses),
 		SetCA:        storage.Define(reg, "peering.ca", setPeeringCA),
 

@@ -130,7 +130,7 @@ func (w *modelled) importsStep(rt *rapid.T) {
 	for i := range n {
 		grants = append(grants, registry.Grant{TenantID: "tnt_x", LocalTenantID: fmt.Sprintf("tnt_%d", i), Scopes: []tenancy.Scope{tenancy.RunsCreate}})
 	}
-	_, _, err := w.cmd.SetImports.Do(rt.Context(), w.store, "", registry.PeeringChange{PeeringID: id, Grants: grants, By: by})
+	_, _, err := w.setImports.Do(rt.Context(), w.store, "", registry.PeeringChange{PeeringID: id, Grants: grants, By: by})
 	var want fault.Code
 	switch {
 	case m.state == registry.PeeringRevoked:

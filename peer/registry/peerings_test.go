@@ -27,6 +27,8 @@ type cell struct {
 	members *registry.Commands
 	now     time.Time
 	party   trust.Party
+
+	setImports storage.Call[registry.PeeringChange, registry.Peering]
 }
 
 func newCell(t *testing.T, organization string) *cell {
@@ -41,6 +43,7 @@ func cellOf(t *testing.T, org trusttest.Org, organization, clusterID string) *ce
 	c.reg = reg
 	c.members = registry.Define(reg)
 	c.cmd = registry.DefinePeerings(reg)
+	c.setImports = storage.Define(reg, "test.imports", registry.SetImports)
 	c.store = mem.New(mem.Options{Registry: reg, Now: func() time.Time { return c.now }})
 	t.Cleanup(c.store.Close)
 	c.party = trust.Party{
@@ -221,7 +224,7 @@ func TestPeering_AcceptsWhatItCantRead(t *testing.T) {
 		t.Errorf("%+v, %v", done.Peering, err)
 	}
 	// An unknown scope alone does no harm.
-	p, _, err := globex.cmd.SetImports.Do(t.Context(), globex.store, "", registry.PeeringChange{
+	p, _, err := globex.setImports.Do(t.Context(), globex.store, "", registry.PeeringChange{
 		PeeringID: i.PeeringID, By: by, Grants: []registry.Grant{{TenantID: "tnt_a", LocalTenantID: "tnt_b", Scopes: []tenancy.Scope{"runs:dream"}}},
 	})
 	if err != nil || len(p.Imports) != 1 {

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// ReportKeys is the prefix of the peers' latest reports, as in the first release. The keys belong to no tenant.
+	// ReportKeys is the prefix of the peers' latest reports. The keys belong to no tenant.
 	ReportKeys = "peers/heard/"
 	// MaxReport limits what is stored about one peer, in bytes of JSON.
 	MaxReport = 256 << 10

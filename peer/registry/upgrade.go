@@ -114,8 +114,8 @@ func behind(members []Member, version int) []string {
 	return names
 }
 
-// upgradedAt returns when the member's binary came to support its present store version. A leader of a release that doesn't know
-// the field drops it whenever it writes the row, and then the time of that change stands for it.
+// upgradedAt returns when the member's binary came to support its present store version. In a row without
+// the field, the time of the last change stands for it.
 func (m *Member) upgradedAt() time.Time {
 	if m.UpgradedAt.IsZero() {
 		return m.UpdatedAt

@@ -185,7 +185,7 @@ func unpack(fs vfs.FS, dir string, r io.Reader) error {
 		err = a.unpackState(fs, dir)
 	}
 	if err == nil {
-		err = refusePatches(nil, a.patches)
+		err = a.patches(refusePatch)
 	}
 	if err == nil {
 		_, err = io.Copy(io.Discard, r)

@@ -11,7 +11,7 @@ import (
 )
 
 // A read barrier of one of these kinds is an index query: the leader answers it from memory with
-// its commit index. Earlier releases treat it as an ordinary barrier, and append an entry.
+// its commit index. A leader may also treat it as an ordinary barrier, and append an entry.
 const (
 	indexKind      = "index"
 	pacedIndexKind = "index.paced"

@@ -75,7 +75,7 @@ func (s *Store) leaveIfDiverged() {
 }
 
 // stateStamp returns the index and the running hash of the state, which the leader attaches to its
-// next entry. Earlier releases store it, and ignore it.
+// next entry.
 func (m meta) stateStamp() []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), m.index), m.hash)
 }

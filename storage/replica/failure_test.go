@@ -63,7 +63,9 @@ func TestStore_EIOBeforeStart(t *testing.T) {
 		return s.Close()
 	}
 	restore := func(o replica.Options) error {
-		_, err := replica.Restore(o, bytes.NewReader(backup))
+		_, err := replica.Restore(o, bytes.NewReader(backup), func(_ storage.Tx, patches replica.Values) error {
+			return patches(func(key string, _ []byte) error { return fmt.Errorf("unexpected patch %q", key) })
+		})
 		return err
 	}
 	for _, c := range []struct {
@@ -161,7 +163,7 @@ func failCall(t *testing.T, o replica.Options, n int, permanent bool, operation 
 
 func readBackup(t *testing.T, s *replica.Store) []byte {
 	t.Helper()
-	stream, err := s.Backup(t.Context())
+	stream, err := s.Backup(t.Context(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

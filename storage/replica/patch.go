@@ -18,9 +18,6 @@ import (
 // A Patch is a part of a backup with values that are kept outside of the store. They are fetched while
 // the backup is read, and take no space on its node.
 type Patch struct {
-	// Drop, unless empty, is a prefix whose keys earlier releases delete. They have no Applier, and
-	// store each value under its key.
-	Drop string
 	// Keys yields the keys with the lengths of their values, which gives the patch its size.
 	Keys iter.Seq2[string, int]
 	// Values must yield keys and values of those lengths.
@@ -34,17 +31,14 @@ type Values func(visit func(key string, value []byte) error) error
 // all: only then have the backup's checksums been verified.
 type Applier func(state storage.Tx, patches Values) error
 
-func refusePatches(_ storage.Tx, patches Values) error {
-	return patches(func(key string, _ []byte) error {
-		return fmt.Errorf("%w: the backup contains the unexpected record %q",
-			ErrDamaged, key)
-	})
+func refusePatch(key string, _ []byte) error {
+	return fmt.Errorf("%w: the backup contains the unexpected record %q", ErrDamaged, key)
 }
 
 // A Patcher returns the patches for the state in a backup. They must not use the reader.
 type Patcher func(storage.Reader) ([]Patch, error)
 
-// A patch is one file of the archive: Drop, then keys and values in turn, each after its length.
+// A patch is one file of the archive: an unused field, then keys and values in turn, each after its length.
 const (
 	patchPrefix = "patch-"
 	lengthBytes = 4
@@ -52,7 +46,7 @@ const (
 )
 
 func (p Patch) entry(n int) archiveEntry {
-	size := int64(lengthBytes + len(p.Drop))
+	size := int64(lengthBytes)
 	for key, length := range p.Keys {
 		size += int64(2*lengthBytes + len(key) + length)
 	}
@@ -60,7 +54,7 @@ func (p Patch) entry(n int) archiveEntry {
 }
 
 func (p Patch) write(w io.Writer) error {
-	if err := writePatchFields(w, []byte(p.Drop)); err != nil {
+	if err := writePatchFields(w, nil); err != nil {
 		return err
 	}
 	return p.Values(func(key string, value []byte) error { return writePatchFields(w, []byte(key), value) })
@@ -123,7 +117,7 @@ func (a *archiveReader) patches(visit func(key string, value []byte) error) (err
 }
 
 func readPatch(r io.Reader, visit func(key string, value []byte) error) error {
-	_, err := readPatchField(r) // Drop
+	_, err := readPatchField(r) // unused, and not always empty
 	for err == nil {
 		var key, value []byte
 		if key, err = readPatchField(r); errors.Is(err, io.EOF) {

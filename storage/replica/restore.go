@@ -27,15 +27,10 @@ type Backup struct {
 // Backup returns a stream with a copy of the current state and a checksum for each file; Restore reads it. The caller must
 // close the stream, and may do so early. Only one backup can be in progress at a time: Backup blocks until it is its
 // turn. Backups and the copies for other members don't wait for each other.
-func (s *Store) Backup(ctx context.Context) (*Backup, error) { return s.BackupAbout(ctx, nil) }
-
-// BackupAbout is Backup with a note at the beginning of the stream, of at most 64 KiB, which ReadAbout returns.
-func (s *Store) BackupAbout(ctx context.Context, about []byte) (*Backup, error) {
-	return s.BackupPatched(ctx, about, nil)
-}
-
-// BackupPatched is BackupAbout with the patches that patcher returns, unless that is nil.
-func (s *Store) BackupPatched(ctx context.Context, about []byte, patcher Patcher) (*Backup, error) {
+//
+// The stream begins with the note about, of at most 64 KiB, which ReadAbout returns. It has the patches
+// that patcher returns, unless that is nil.
+func (s *Store) Backup(ctx context.Context, about []byte, patcher Patcher) (*Backup, error) {
 	if s.stopped() || s.failed.Load() {
 		return nil, storage.Closed()
 	}
@@ -72,13 +67,9 @@ func unusable(err error) error {
 // Restore creates a replica from a backup in o.Dir, which must not hold one. The replica is the only voter of a new cluster
 // with the ID o.ClusterID. Restore returns the last log entry that the state includes. If a crash interrupts it, the partial
 // result does not count as a replica, and the next attempt starts from scratch.
-func Restore(o Options, backup io.Reader) (index uint64, err error) {
-	return RestorePatched(o, backup, refusePatches)
-}
-
-// RestorePatched is Restore for a backup that may have patches. They are passed to apply as they
-// are read, so they need no room on the disk.
-func RestorePatched(o Options, backup io.Reader, apply Applier) (index uint64, err error) {
+//
+// The backup's patches are passed to apply as they are read, so they need no room on the disk.
+func Restore(o Options, backup io.Reader, apply Applier) (index uint64, err error) {
 	s, err := prepare(o)
 	if err != nil {
 		return 0, err

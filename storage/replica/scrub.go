@@ -154,7 +154,7 @@ func (s *Store) nextScrub(st *state, last scrubRecord, repeat bool) (plan scrubP
 	if err != nil {
 		return plan, err
 	}
-	if hashes := all.encodeHashes(); !bytes.Equal(hashes, scrubbed) { // also after an earlier release's scrub
+	if hashes := all.encodeHashes(); !bytes.Equal(hashes, scrubbed) { // also after a scrub that recorded no hashes
 		plan.hashes = hashes
 	}
 

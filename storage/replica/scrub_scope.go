@@ -20,7 +20,7 @@ const maxScoped = 100
 const savedResults = "cmd/"
 
 // scrubbedRecordsKey holds the hashes of the records under Options.ScrubAfter that have had their
-// scrub, in eight bytes each. Like scrubKey, it is copied with the tables. Earlier releases leave it alone.
+// scrub, in eight bytes each. Like scrubKey, it is copied with the tables.
 var scrubbedRecordsKey = []byte(metaPrefix + "scrubbed-records")
 
 // trigger is a record under Options.ScrubAfter.

@@ -140,7 +140,7 @@ func (w *scrubWorld) eraseWhileReading(then func()) {
 
 func (w *scrubWorld) wantBackup(doomed, warnings int) {
 	w.Helper()
-	backup, err := w.store.Backup(w.Context())
+	backup, err := w.store.Backup(w.Context(), nil, nil)
 	w.must(err)
 	defer backup.Close()
 

@@ -154,7 +154,7 @@ func (j *joining) mustKeepUp(t *testing.T, n *node, installs *jumps) {
 func TestCopy_OneIsEnough(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		j := newJoining(t, 1)
-		backup, err := j.leader.store.Backup(t.Context())
+		backup, err := j.leader.store.Backup(t.Context(), nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -110,8 +110,8 @@ func TestOverview_Period(t *testing.T) {
 		{`{},{"completed":1}`, "&days=7", "7 days"},
 		{`{"failed":1},{}`, "", "7 days"},
 		{`{"cost_usd":1},{"completed":1}`, "", "7 days"},
-		{`{"failed":1},{}`, "&since=24h", "today"},
-		{`{},{}`, "&since=168h", "7 days"},
+		{`{"failed":1},{}`, "&days=1", "today"},
+		{`{},{}`, "&days=7", "7 days"},
 	} {
 		trends := `{"trends":{"series":[` + c.series + `]}}`
 		api.fixed["GET /v1/run-trends"] = trends

@@ -116,15 +116,8 @@ func (v *overviewView) Impaired() bool {
 // chosenDays returns the period that the address asks for, or 0 if it names none.
 func (q *request) chosenDays() int {
 	days, _ := strconv.Atoi(q.query("days"))
-	since := q.query("since") // in bookmarks of earlier releases
-
-	switch {
-	case slices.Contains([]int{1, trends.Week, 30}, days):
+	if slices.Contains([]int{1, trends.Week, 30}, days) {
 		return days
-	case since == "1h" || since == "24h":
-		return 1
-	case since != "":
-		return trends.Week
 	}
 	return 0
 }

@@ -2,7 +2,6 @@ package console_test
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -70,16 +69,6 @@ func TestOverview_Panels(t *testing.T) {
 	} {
 		if strings.Contains(page, text) != want {
 			t.Errorf("has %q: want %t\n%s", text, want, page)
-		}
-	}
-}
-
-// Bookmarks of earlier releases open the nearest period.
-func TestOverview_Since(t *testing.T) {
-	b, base := signedIn(t, of(map[string]string{"GET /readyz": `{"status":"ready"}`}))
-	for since, want := range map[string]string{"1h": "today", "24h": "today", "168h": "7 days"} {
-		if page := b.page(base + "/?since=" + since); !regexp.MustCompile(`aria-current="\w+">` + want).MatchString(page) {
-			t.Errorf("since=%s: got %s, want the period %q", since, page, want)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Limits on what is read of journals as messages, in bytes. They bound memory and time.
-// model.BuildContext normally leaves out more, and then the next run doesn't read that at all.
+// The model gateway normally leaves out more, and then the next run doesn't read that at all.
 const (
 	// maxHistory limits the dialogue of the earlier runs of a conversation. Beyond it, the oldest runs
 	// are left out.

@@ -29,8 +29,7 @@ type Append struct {
 	// Reserve and Settle are applied if and only if the events are appended.
 	Reserve *quota.Reservation `json:"reserve,omitempty"`
 	Settle  []quota.Settlement `json:"settle,omitempty"`
-	// Turns are stored if and only if the events are appended. A leader of an earlier version ignores them; then a model that the run
-	// continues with after the loss of its worker doesn't get its former thoughts back.
+	// Turns are stored if and only if the events are appended.
 	Turns []run.Turn `json:"turns,omitempty"`
 	// KeepTurns keeps the turns beyond the end of the run, for the run that gets the results of the client's tools.
 	KeepTurns bool `json:"keep_turns,omitempty"`
@@ -39,14 +38,13 @@ type Append struct {
 	// MemoryOfRun is the namespace with the run's own memory, which ends with the run; "" if it uses none.
 	MemoryOfRun string `json:"memory_of_run,omitempty"`
 	// Open has calls whose outcomes come from outside. They are registered if and only if the events are appended, of which there may be
-	// none then. All members of the cluster must support them.
+	// none then.
 	Open []OpenCall `json:"open,omitempty"`
 	// Park ends the lease of a run that only waits for such outcomes. It is leased again when it has something to do. With PauseMS, it waits
 	// for its model instead, and goes on after that many milliseconds.
 	Park    bool  `json:"park,omitempty"`
 	PauseMS int64 `json:"pause_ms,omitempty"`
-	// ModelBack says that a model has answered that was away: a few of the runs that wait for theirs go on now. A leader of an earlier version
-	// ignores it.
+	// ModelBack says that a model has answered that was away: a few of the runs that wait for theirs go on now.
 	ModelBack bool `json:"model_back,omitempty"`
 	// Tasks is applied if and only if the events are appended.
 	Tasks TaskUpdates `json:"tasks,omitzero"`

@@ -32,7 +32,7 @@ func useBucket(d *draw) step {
 			return
 		}
 		s3 := client.BackupS3{Endpoint: "https://s3.invalid", Bucket: "files", Credentials: "environment"}
-		if _, err := o.operator.PutFileBucket(w.ctx(), s3); w.accepted(err) {
+		if _, err := o.operator.PutFileBucketSettings(w.ctx(), client.FileBucketSettings{S3: s3}); w.accepted(err) {
 			_, err = o.operator.MoveFiles(w.ctx())
 			w.accepted(err)
 		} else if o.healthy() && w.recovered() {

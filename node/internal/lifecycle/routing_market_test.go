@@ -418,7 +418,7 @@ func (m *routingMarket) receipts(p *party) map[string]client.ReceiptSummary {
 	<-time.After(time.Minute)
 
 	all := make(map[string]client.ReceiptSummary)
-	for receipt, err := range p.Receipts().All(m.w.ctx()) {
+	for receipt, err := range p.FindReceipts(client.ReceiptFilter{}).All(m.w.ctx()) {
 		m.w.must(err)
 
 		s := receipt.Summary

@@ -120,7 +120,7 @@ func (m *timedMarket) wantEnd(name string, r *client.Run, limit time.Duration, a
 // wantFees checks all receipts of an agent's runs at an organisation, as a buyer and as a seller.
 func (m *timedMarket) wantFees(name string, org int, agentID string, feeUSD float64) {
 	found := 0
-	for receipt, err := range m.tenants[org].Receipts().All(m.w.ctx()) {
+	for receipt, err := range m.tenants[org].FindReceipts(client.ReceiptFilter{}).All(m.w.ctx()) {
 		m.w.must(err)
 		s := receipt.Summary
 		if !strings.HasPrefix(s.AgentID, agentID) {

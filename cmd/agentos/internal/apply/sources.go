@@ -17,7 +17,7 @@ const (
 	textField                    // from_file
 	schemaField                  // from_file
 	urlField                     // from_file and from_env
-	secretField                  // from_file and from_env; agent.RedactConfig masks these
+	secretField                  // from_file and from_env; agent.Redact masks these
 	subschema                    // none
 	schemaNames                  // an object in a schema whose keys are names, not keywords
 	literal                      // from_file is an ordinary key

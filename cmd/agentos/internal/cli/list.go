@@ -55,8 +55,6 @@ type Listing[T any] struct {
 	Keep func(*T) bool
 	// Members receives the other members of the response by name; the values are pointers.
 	Members map[string]any
-	// OptionalMembers is like Members, for members that a response may lack.
-	OptionalMembers map[string]any
 	// Amend, if set, changes the items before they are printed as a table.
 	Amend func([]T) []T
 	// Footer, if set, is called after the table.
@@ -108,7 +106,6 @@ func (l Listing[T]) Show(ctx context.Context, a *App, p Paging) error {
 			body["next_cursor"] = next
 		}
 		maps.Copy(body, l.Members)
-		maps.Copy(body, l.OptionalMembers)
 		return a.PrintJSON(body)
 	}
 	if l.Amend != nil {
@@ -197,9 +194,6 @@ func (l Listing[T]) request(ctx context.Context, a *App, p Paging) (items []T, r
 				if err := page.Beside(name, into); err != nil {
 					return err
 				}
-			}
-			for name, into := range l.OptionalMembers {
-				_ = page.Beside(name, into)
 			}
 			if next = page.Next; !p.all && len(items) >= p.limit {
 				break

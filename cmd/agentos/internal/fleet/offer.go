@@ -58,10 +58,7 @@ func (w *pairing) createOffer(ctx context.Context) (outcome string, err error) {
 	}) {
 		return "skipped because the peering was changed", nil
 	}
-	const outdated = "skipped until the cluster's upgrade is finalised"
-	if _, err = c.PutAgent(ctx, translatorID, translator()); fault.Is(err, fault.UnsupportedCapability) {
-		return outdated, nil
-	} else if err != nil {
+	if _, err = c.PutAgent(ctx, translatorID, translator()); err != nil {
 		return "", err
 	}
 	_, err = w.theirs.AddOffer(ctx, client.NewOffer{
@@ -71,5 +68,5 @@ func (w *pairing) createOffer(ctx context.Context) (outcome string, err error) {
 	if err == nil {
 		return "created", nil
 	}
-	return outdated, errors.Join(err, c.DeleteAgent(ctx, translatorID)) // the grant would give it away
+	return "", errors.Join(err, c.DeleteAgent(ctx, translatorID)) // the grant would give it away
 }

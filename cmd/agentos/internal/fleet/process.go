@@ -194,7 +194,7 @@ func (f *Fleet) stopPatience(stackID string) time.Duration {
 		reserve             = 20 * time.Second
 	)
 
-	l, _ := f.readLaunched(stackID) // a node without a record, or with that of an earlier release, has the present setting
+	l, _ := f.readLaunched(stackID) // if no timeout is recorded, the present setting applies
 	drainTimeout, _ := duration.Parse(cmp.Or(l.DrainTimeout, f.drainTimeout()))
 
 	return max(drainTimeout, defaultDrainTimeout) + reserve

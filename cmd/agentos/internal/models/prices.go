@@ -65,8 +65,8 @@ the node knows for it, or else the default price.`,
 	return cmd
 }
 
-// readPrices reads a price list from a file. The prices are converted here, because an older node would take a model with prices per
-// token for a free one.
+// readPrices reads a price list from a file. The prices are converted here, so that errors name the
+// file, and the request has only the prices of a public list.
 func readPrices(a *cli.App, file string) (client.Prices, error) {
 	raw, err := a.ReadRequestFile(file)
 	if err != nil {

@@ -45,7 +45,7 @@ func peeringCommand(a *cli.App) *cobra.Command {
 	requests := []client.PeeringRequest{}
 	var detached []client.Peering
 	list := cli.Listing[client.Peering]{
-		OptionalMembers: map[string]any{"requests": &requests},
+		Members: map[string]any{"requests": &requests},
 
 		Role: cli.RolePlatformAdmin, Plural: "peerings", From: (*client.Client).Peerings,
 		Heads:  []string{"peering", "state", "organisation", "trust domain", "grants to them", "grants to us", "created", "invitation expires"},

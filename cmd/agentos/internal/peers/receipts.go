@@ -302,7 +302,7 @@ func (u *unsignedLines) UnmarshalJSON(raw []byte) error {
 func listReceipts(ctx context.Context, a *cli.App, role string, f client.ReceiptFilter, p cli.Paging) error {
 	unsigned := unsignedLines{}
 	list := cli.Listing[client.Receipt]{
-		Role: role, Plural: "receipts", OptionalMembers: map[string]any{"unsigned_lines": &unsigned},
+		Role: role, Plural: "receipts", Members: map[string]any{"unsigned_lines": &unsigned},
 		From:   func(c *client.Client) *client.List[client.Receipt] { return c.FindReceipts(f) },
 		Heads:  []string{"run", "agent", "origin", "executor", "status", "cost", "state", "completed"},
 		Layout: cli.Layout{Optional: []string{"origin", "status", "executor", "completed"}},
