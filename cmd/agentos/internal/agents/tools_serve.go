@@ -248,7 +248,7 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 		}
 		sayIgnored(a, there, &t)
 	case fault.Is(err, fault.NotFound):
-		_, err = c.PutTool(ctx, f.tool, t)
+		there, err = c.PutTool(ctx, f.tool, t)
 		if err == nil {
 			a.Say("defined %s", f.tool)
 		}
