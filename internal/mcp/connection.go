@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // idsPerConnection is the size of the range of request ids that a call's own connection gets.
@@ -128,7 +130,7 @@ func (c *connection) Read(ctx context.Context) (jsonrpc.Message, error) {
 	case *jsonrpc.Response:
 		return c.response(*msg), err // the transport still reads the original
 	case *jsonrpc.Request:
-		if hasTooManyValues(msg.Params) {
+		if areCostlyParams(msg.Params) {
 			return &jsonrpc.Request{ID: msg.ID, Method: msg.Method}, err
 		}
 	}
@@ -160,6 +162,12 @@ func (c *connection) response(resp jsonrpc.Response) *jsonrpc.Response {
 }
 
 func hasTooManyValues(raw []byte) bool { return rawjson.CountValues(raw, maxValues) > maxValues }
+
+// areCostlyParams reports whether the SDK must not decode the parameters of a server's request. It decodes
+// requests concurrently, so a limit on the values of each isn't enough.
+func areCostlyParams(raw []byte) bool {
+	return hasTooManyValues(raw) || strictjson.CheckExpansion(raw, reflect.TypeFor[any]()) != nil
+}
 
 // withoutContent returns the fields of a call's result by which a server asks for more input. The
 // rest is read by decodeResult.

@@ -72,6 +72,8 @@ func (s *Session) roundTrip(req *http.Request) (*http.Response, error) {
 		_ = resp.Body.Close()
 		return nil, err
 	}
+
+	checkMessages(req, resp, checkID)
 	return resp, nil
 }
 

@@ -68,6 +68,8 @@ func (s *Session) stream(ctx context.Context, opened func()) {
 			s.listener.unsupported = true
 			s.listener.mu.Unlock()
 		}
+
+		checkMessages(req, resp, checkParams) // the SDK opens this stream only without a connection in between
 		return resp, nil
 	}).(*sdk.StreamableClientTransport)
 	transport.DisableStandaloneSSE = false

@@ -11,7 +11,7 @@ import (
 
 // answerRows returns the decoders of what models, tools and other agents answer.
 func answerRows(*testing.T) []row {
-	return slices.Concat(modelRows(), toolRows(), signInRows())
+	return slices.Concat(modelRows(), toolRows(), mcpMessageRows(), signInRows())
 }
 
 // The sizes of the inputs. An answer may have many more bytes than one event of a stream.
