@@ -76,11 +76,9 @@ func templates(schema *openapi3.Schema, depth int) (all []string) {
 	return slices.Compact(all)
 }
 
-// decodedElsewhere are the operations that read a body only for a stored trigger, or only a short one. The
-// rows for a trigger's event and for a card have their decoders.
-var decodedElsewhere = []string{
-	"POST /hooks/{tenant_id}/{schedule_id}", "POST /v1/schedules/{schedule_id}:trigger", "POST /v1/peer/introductions",
-}
+// decodedElsewhere are the operations that read a body only for a stored trigger, or only a short one. They
+// have triggerRows and introductionRow.
+var decodedElsewhere = []string{hookRoute, sampleRoute, introductionRoute}
 
 var pathParameter = regexp.MustCompile(`\{\w+\}`)
 

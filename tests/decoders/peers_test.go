@@ -1,7 +1,9 @@
 package decoders_test
 
 import (
+	"encoding/base64"
 	"encoding/json"
+	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -24,12 +26,18 @@ import (
 
 // peerRows returns the decoders of what peers and members send or answer.
 func peerRows(t *testing.T) []row {
-	return slices.Concat(operationRows(t, startPeer(t), "federation"), localOperationRows(t), eventRows(), []row{
+	peer := startPeer(t)
+	return slices.Concat(operationRows(t, peer, "federation"), localOperationRows(t), eventRows(), []row{
+		introductionRow(peer),
 		messageRow[ledger.SyncResponse]("a ledger's response", func(data []byte) { _, _ = ledger.DecodeResponse(data) }),
 		messageRow[receipt.Statement]("a statement", func(data []byte) { _, _ = receipt.DecodeStatement(string(data)) }),
 		messageRow[receipt.Receipt]("a receipt", func(data []byte) { _, _ = receipt.DecodeReceipt(data) }),
 		messageRow[offer.Page]("a page of offers", func(data []byte) { _, _, _ = offer.DecodePage(data, "tnt_a") }),
 		messageRow[registry.Card]("a card", func(data []byte) { _, _ = introduction.DecodeCard(data, time.Now()) }),
+		messageRow[introduction.Cards]("a list of cards", decodeInto[introduction.Cards](strictjson.Decode)),
+		messageRow[run.Waiting]("a waiting run", decodeInto[run.Waiting](strictjson.DecodeTolerant)),
+		messageRow[registry.PeerView]("the details of a refused poll", decodeInto[registry.PeerView](strictjson.Decode)),
+		messageRow[registry.Info]("polled information", decodeInto[registry.Info](strictjson.Decode)),
 		messageRow[registry.Capabilities]("polled capabilities", decodeCapabilities),
 		messageRow[pairing.JoinResponse]("the response to a pairing", decodeInto[pairing.JoinResponse](strictjson.Decode)),
 		messageRow[cluster.Request]("a member's request", decodeInto[cluster.Request](strictjson.DecodeTolerant)),
@@ -37,6 +45,25 @@ func peerRows(t *testing.T) []row {
 		messageRow[cluster.JoinResponse]("the response to a join", decodeInto[cluster.JoinResponse](strictjson.DecodeTolerant)),
 		messageRow[[]file.Description]("the files of a result", func(data []byte) { file.Results("run_1", data) }),
 	})
+}
+
+const introductionRoute = "POST " + introduction.MessagePath
+
+// introductionRow returns the row of a signed message, whose payload is decoded before it is verified.
+func introductionRow(peer *testNode) row {
+	const size = introduction.MaxMessage * 2 / 3 // leaves room for base64
+	inputs := fillAll([]string{`{"unknown":HOLE}`, `{"payload":HOLE}`, `{"signature":HOLE}`}, size)
+	for _, in := range fill(`{"type":"request","unknown":HOLE}`, size) {
+		envelope := `{"payload":"` + base64.StdEncoding.EncodeToString(in.data) + `"}`
+		inputs = append(inputs, input{"a payload with " + in.name, []byte(envelope)})
+	}
+
+	return row{introductionRoute, inputs, func(t *testing.T, data []byte) {
+		status, response := peer.send(t, introductionRoute, jsonType, data)
+		if status != http.StatusBadRequest {
+			t.Fatalf("got %d %.200s, want the message decoded and refused", status, response)
+		}
+	}, usualPerByte}
 }
 
 // localOperationRows returns a row for each operation of the cluster listener. It
