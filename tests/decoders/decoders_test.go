@@ -90,6 +90,7 @@ func TestDecoders(t *testing.T) {
 	form.RequireReliablePools(t)
 	subjects := map[string]func(*testing.T) []row{
 		"requests": requestRows, "peers": peerRows, "answers": answerRows, "uploads": uploadRows,
+		"triggers": triggerRows,
 	}
 	for name, rows := range subjects {
 		t.Run(name, func(t *testing.T) { // its nodes stop before the next subject is measured

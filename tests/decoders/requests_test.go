@@ -27,7 +27,7 @@ func requestRows(t *testing.T) []row {
 		inputs:  fill(`{"a":HOLE}`, requestSize),
 		decode:  func(_ *testing.T, data []byte) { _, _ = trigger.Parse(data) },
 		perByte: usualPerByte,
-	}, consoleRow(t, n)}, triggerRows(t, n))
+	}, consoleRow(t, n)})
 }
 
 // A format is a route with requests that are valid if their hole has the given value.

@@ -40,7 +40,14 @@ func putTrigger(t *testing.T, n *testNode, scheduleID string, when json.RawMessa
 
 // triggerRows returns the rows of events that pass a trigger's condition and start a run, and of events
 // in which every item fails the condition.
-func triggerRows(t *testing.T, n *testNode) []row {
+func triggerRows(t *testing.T) []row {
+	n := startNode(t)
+	n.mustAccept(t, "PUT /v1/agents/agt_x", `{"agent":{"name":"X","model_ref":"tier:fast"}}`)
+
+	// A fast machine would exceed the default rate.
+	n.mustAccept(t, "PUT /v1/admin/tenants/tnt_demo/quotas",
+		`{"quota_config":{"runs":{"run_create_qps":1000,"run_create_burst":1000}}}`)
+
 	matching := putTrigger(t, n, "sch_all", json.RawMessage(`{"required":["a"],"properties":{"a":{"type":"array"}}}`))
 	failing := putTrigger(t, n, "sch_none",
 		json.RawMessage(`{"required":["a"],"properties":{"a":{"type":"array","minItems":1,"items":{"type":"boolean"}}}}`))
