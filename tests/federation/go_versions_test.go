@@ -57,7 +57,8 @@ func TestGoVersions(t *testing.T) {
 		for c, tenant := range sides { // the audit log records names that aren't UTF-8 too
 			tenant.Do(t, "DELETE", "/v1/memory/kv/%FF%3C%E2%80%A8", nil)
 			tenant.Do(t, "POST", "/v1/admin/tenants/%FF%3C%E2%80%A8", nil)
-			c.Admin(t, 0).Want(t, 200, "PATCH", "/v1/admin/tenants/"+tenant.ID, `{"tenant":{"name":"<R&D> \u2028 é \ud800"}}`)
+			c.Admin(t, 0).Want(t, 200, "PATCH", "/v1/admin/tenants/"+tenant.ID,
+				`{"tenant_update":{"name":"<R&D> é \ud800"}}`)
 		}
 		s.runs = append(s.runs, m.order(t, "completed", untidy))
 		m.agreed(t, s.runs...)

@@ -356,7 +356,12 @@ func omitsWaitingTools(t *testing.T, c *chain) {
 			t.Errorf("the run began with %s", e.Raw)
 		}
 	}
-	tell(t, c.first.Client, c.first.Ask(t, c.middle.Agent, supplier(asking), consent))
+
+	fields := []string{consent}
+	if c.in.from.name == "hooli" { // an origin without subcontracting can't consent
+		fields = nil
+	}
+	tell(t, c.first.Client, c.first.Ask(t, c.middle.Agent, supplier(asking), fields...))
 	if c.out.to.name == "hooli" { // only the executor is released, so the consent counts
 		awaitAllEnded(t, c.last, 2)
 	} else {

@@ -33,7 +33,12 @@ func TestMinimalPeer(t *testing.T) {
 		chatsWithReleased(t, c)
 		endsLate(t, c)
 		noReceiptWithReleased(t, c, c.here)
-		restoredBesideReleased(t, c)
+	})
+
+	// The stand-in names its cluster in its responses, which a peer need not do.
+	t.Run("it names no cluster", func(t *testing.T) {
+		t.Parallel()
+		restoredBesideReleased(t, pairOf(t, today, harness.ReleasedBinary(t, harness.SecondRelease), 1))
 	})
 
 	t.Run("it forwards", func(t *testing.T) {
