@@ -96,7 +96,8 @@ func (r *repository) state() (all string) {
 		r.t.Fatalf("%d audit records: %v", len(audit.Records), err)
 	}
 	for _, record := range audit.Records {
-		if !strings.HasPrefix(record.Action, "http.") {
+		// The passes of earlier model calls are recorded once a minute, so they appear at any moment.
+		if !strings.HasPrefix(record.Action, "http.") && record.Action != "policy.pass" {
 			all += fmt.Sprintln(record)
 		}
 	}
