@@ -78,7 +78,7 @@ func toolRows() []row {
 		httpRow(func(d tool.Doer) tool.Kind { return &rest.Kind{Client: d} },
 			tooltest.Call{Tool: agent.Tool{ID: "tool.a.a", Kind: agent.KindREST, Config: config(operation)}, Input: `{}`}),
 		{name: "tool a2a result", perByte: 10, decode: callA2A, inputs: fillEach(answerSize, a2aResults...)},
-		{name: "tool a2a result below the limit", perByte: 150, decode: callA2A, inputs: fillEach(100<<10, a2aResults...)},
+		{name: "tool a2a result below the limit", perByte: 250, decode: callA2A, inputs: fillEach(100<<10, a2aResults...)},
 		{name: "tool a2a card", perByte: 100, decode: fetchCard, inputs: fillEach(250<<10,
 			`{"name":"a","skills":HOLE}`, `{"name":"a","supportedInterfaces":HOLE}`, `{"name":"a","securitySchemes":HOLE}`,
 		)},

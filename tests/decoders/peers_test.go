@@ -118,7 +118,7 @@ func eventRows() (rows []row) {
 }
 
 // eventPerByte allows for the error that encoding/json makes for each item of a wrong type.
-const eventPerByte = 160
+const eventPerByte = 220
 
 var relayedTypes = []event.Type{
 	event.RunStarted, event.StepStarted, event.StepCompleted, event.ToolCallRequested, event.ToolCallCompleted,

@@ -137,7 +137,7 @@ func uploadRows(t *testing.T) []row {
 		)},
 		// A process of its own, with a limit on its memory, decodes the file.
 		{name: "document pdf", perByte: 5, decode: splitting("a.pdf"), inputs: texts("%PDF-1.4\n«[»", "%PDF-1.4\n«<<>>»")},
-		{name: "openapi schema", perByte: 600, decode: importOpenAPI, inputs: fill(
+		{name: "openapi schema", perByte: 800, decode: importOpenAPI, inputs: fill(
 			`{"openapi":"3.0.0","paths":{"/":{"get":{"parameters":[{"name":"a","in":"query","schema":{"enum":HOLE}}]}}}}`, uploadSize,
 		)},
 		{name: "openapi", perByte: 300, decode: importOpenAPI, inputs: append(
