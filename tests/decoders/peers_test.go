@@ -42,7 +42,7 @@ func peerRows(t *testing.T) []row {
 		messageRow[pairing.JoinResponse]("the response to a pairing", decodeInto[pairing.JoinResponse](strictjson.Decode)),
 		messageRow[cluster.Request]("a member's request", decodeInto[cluster.Request](strictjson.DecodeTolerant)),
 		messageRow[cluster.Response]("a member's response", decodeInto[cluster.Response](strictjson.DecodeTolerant)),
-		messageRow[cluster.JoinResponse]("the response to a join", decodeInto[cluster.JoinResponse](strictjson.DecodeTolerant)),
+		joinResponseRow(),
 		messageRow[[]file.Description]("the files of a result", func(data []byte) { file.Results("run_1", data) }),
 	})
 }
@@ -155,6 +155,13 @@ func decodeCapabilities(data []byte) {
 // decodeInto returns a function that decodes a T.
 func decodeInto[T any](decode func([]byte, any) error) func([]byte) {
 	return func(data []byte) { _ = decode(data, new(T)) }
+}
+
+// joinResponseRow has the bound of events, because its keys also get an error for each item of a wrong type.
+func joinResponseRow() row {
+	r := messageRow[cluster.JoinResponse]("the response to a join", decodeInto[cluster.JoinResponse](strictjson.DecodeTolerant))
+	r.perByte = eventPerByte
+	return r
 }
 
 // messageRow returns the row of a message of type T, with each of its lists and maps filled.

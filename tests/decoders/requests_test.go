@@ -15,8 +15,7 @@ const (
 	// requestSize is the length of the costly value in a request.
 	requestSize = 60 << 10
 	// usualPerByte allows for strictjson.MaxExpansion, and for the copies that a growing list leaves behind.
-	// Go 1.27 also allocates an error for each item of the wrong type.
-	usualPerByte = 176
+	usualPerByte = 128
 )
 
 // requestRows returns the decoders of requests.
