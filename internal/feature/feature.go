@@ -20,6 +20,11 @@ const Floor = 21
 // version that introduced it. Each feature above Floor is a constant of this package.
 type Feature int
 
+// SafeDefaults covers the stored values, and the meanings of omitted settings, that the defaults of
+// routes, grants, redaction, memory and runs need. A member of the previous release would drop those
+// values, or would read the omissions differently.
+const SafeDefaults Feature = 22
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"
