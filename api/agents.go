@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -66,7 +67,7 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 		if !c.planned.hasRuleset(policyID) {
 			warn("Ruleset %s not found; runs of this agent will fail until the ruleset is created.", policyID)
 		}
-		caller.PolicyID = tenancy.DefaultPolicy // so that only a missing model fails the lookup
+		caller.PolicyID = policy.DefaultID // so that only a missing model fails the lookup
 	}
 
 	if a.OnlyTool != "" { // it calls no model

@@ -96,7 +96,7 @@ func (c *call) rulesetPlanner() *planner[sentRuleset, policy.Stored] {
 		set:       func(r *sentRuleset) string { return r.ManagedBy },
 		managedBy: func(r *policy.Stored) *string { return &r.ManagedBy },
 		compare: func(r sentRuleset) (before, after *policy.Stored, err error) {
-			if err = rulesets.Check(&r.Ruleset); err == nil {
+			if err = rulesets.Check(c.ctx(), c.auth.TenantID, &r.Ruleset); err == nil {
 				before, err = storedOrNil(c, r.ID, rulesets.Get)
 			}
 			if before != nil && before.CreatedAt.IsZero() { // built in; the tenant's own would take its place

@@ -116,6 +116,10 @@ func (g *Gateway) describeFiles(ctx context.Context, caller Caller, req *ChatReq
 		}
 		latest = latest && m.Role != "user"
 	}
+
+	if req.Buyer != nil {
+		copied.Buyer = req.Buyer.withFileTexts(req.Messages, copied.Messages)
+	}
 	return left.takeToolImages(&copied), nil
 }
 

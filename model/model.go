@@ -130,6 +130,8 @@ type ChatRequest struct {
 	// Memo lets the node's own stages reuse their work on the texts of a run's earlier calls. It may be
 	// nil, and never changes a result.
 	Memo *memo.Memo `json:"-"`
+	// Buyer is set if the answer goes to a peer or a customer.
+	Buyer *Buyer `json:"-"`
 }
 
 // Delta is one fragment of a streamed answer.

@@ -131,8 +131,8 @@ type plan struct {
 const (
 	mib = int64(1) << 20
 	gib = int64(1) << 30
-	// DefaultPolicy is the ruleset of a tenant that doesn't name one.
-	DefaultPolicy = "pol_default"
+	// DefaultPolicy is the ruleset that a new tenant gets unless it names one.
+	DefaultPolicy = "pol_reversible"
 )
 
 // planOf returns the defaults of a plan tier.

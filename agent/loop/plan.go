@@ -115,6 +115,7 @@ func (w *worker) plan() (*Plan, error) {
 		p.omitBlocked(work.Auth.PolicyContext, func(t *agent.Tool) bool { return w.overshares(a, t) })
 		p.omitUnsupported()
 		w.planRules(p)
+		w.planBuyer(p, a)
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
 		p.Terms = work.Terms
 		if p.Parameters, err = parametersOf(a); err != nil {

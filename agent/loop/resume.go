@@ -50,6 +50,7 @@ func (s *State) passEnd() {
 	*s = State{
 		plan: s.plan, messages: s.messages, turns: s.turns, calls: s.calls,
 		unreported: s.unreported, undecided: s.undecided, answer: s.answer, unrestored: s.unrestored, acted: s.acted,
+		marked:  s.marked,
 		context: contextState{Window: s.context.Window, start: s.context.start, summarized: s.context.summarized},
 	}
 	if n := len(misfits); n == maxMisfits {

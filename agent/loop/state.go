@@ -61,6 +61,8 @@ type Plan struct {
 	Withheld bool
 	// ForPartner says that the run came from another organisation, or is below one that did.
 	ForPartner bool
+	// Buyer is set for such a run, and for a replay of one.
+	Buyer *model.Buyer
 	// RefinedFees says that the partner's run is billed under that feature.
 	RefinedFees bool
 	// LimitSources says where the run's limits were set.
@@ -166,6 +168,7 @@ type State struct {
 	answer    *payload.Output
 	// unrestored counts the placeholders in the text of the model's latest answer.
 	unrestored int
+	marked     bool     // policy has written marks into the latest model call
 	misfits    []string // why answers didn't fit the run's schema
 	// formatRefused is set if the model's backend takes no response format.
 	formatRefused bool
@@ -335,6 +338,7 @@ func (s *State) foldAnswer(e *Entry, body *payload.ModelCompleted) {
 	s.silent = false
 	if body.PolicyOutcome != nil {
 		s.unrestored = body.PolicyOutcome.Unrestored
+		s.marked = hasMarks(body.PolicyOutcome)
 	}
 
 	said := body.Output.ForModel()

@@ -86,6 +86,9 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 	if body.Error != nil {
 		s.recordEffect(c, body.Error)
 		s.unreported = s.unreported || body.Error.Uncertain()
+		if s.endsForPartner(body.Error) {
+			s.fatal = body.Error
+		}
 	}
 	if s.plan.OnlyCall != nil {
 		s.foldOnlyOutput(body)
@@ -148,6 +151,9 @@ func (s *State) admit(now time.Time, c *toolCall) (*service.OpenCall, error) {
 	}
 	if c.uncertain && !s.mayRestart(c, s.allowed(c.ToolID)) {
 		return nil, fault.New(fault.Conflict, "That could repeat its effect.")
+	}
+	if err := s.checkStandIns(c); err != nil {
+		return nil, err
 	}
 	return s.leaveTo(now, c, s.allowed(c.ToolID))
 }

@@ -41,6 +41,7 @@ func (s *State) prepare() Action {
 	request := &model.ChatRequest{
 		RequestID: s.plan.Source.ID(id.Request),
 		ModelRef:  s.plan.ModelRef,
+		Buyer:     s.buyer(),
 	}
 	history := s.addMessages(request)
 	if s.plan.MayInvoke && len(s.plan.Tools) > 0 {

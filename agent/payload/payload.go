@@ -357,6 +357,14 @@ type Context struct {
 // ReasonNotSetUp is the reason of the error that a partner gets for an agent that can't run.
 const ReasonNotSetUp = "not_set_up"
 
+// ReasonRedactedArgument is the reason of the error for a tool call that was refused because an
+// argument is a redaction mark or a placeholder.
+const ReasonRedactedArgument = "redacted_argument"
+
+// RedactedArgumentAdvice tells a buyer what to do about ReasonRedactedArgument.
+const RedactedArgumentAdvice = "The tool needs a value that was redacted. To send the values, use the offer or set the route " +
+	"with --no-redact. If the route doesn't redact, the seller's ruleset has hidden the value."
+
 // LacksSetup reports whether the error says that the agent's model or ruleset doesn't exist.
 func (e *Error) LacksSetup() bool {
 	return e.Code == fault.NotFound && (e.Details["param"] == "model" || e.Details["policy_id"] != nil)

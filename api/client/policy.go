@@ -43,7 +43,8 @@ func (c *Client) CheckPolicy(ctx context.Context, text, ruleset string) (*Policy
 type Ruleset struct {
 	ID       string `json:"policy_id,omitempty"`
 	TenantID string `json:"tenant_id,omitempty"`
-	// Redact lists the types of data that are replaced; nil and empty both replace none.
+	// Redact lists the types of data that are replaced. In a put, nil keeps the stored list, and means
+	// all types for a new ruleset.
 	Redact []string `json:"redact"`
 	// Custom lists further expressions to replace, Deny expressions that block a call.
 	Custom []Expression `json:"custom,omitempty"`

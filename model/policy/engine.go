@@ -50,6 +50,11 @@ func (e *Engine) Rules(ctx context.Context, tenantID, policyID string) (model.Ru
 	return &reversible{Rules: rules, vault: newVault(key)}, nil
 }
 
+// Key returns the secret key of a tenant's placeholders.
+func (e *Engine) Key(ctx context.Context, tenantID string) ([]byte, error) {
+	return e.key(ctx, tenantID)
+}
+
 // Compiled returns one of a tenant's rulesets, or fault.NotFound. "" names the default one.
 func (e *Engine) Compiled(ctx context.Context, tenantID, policyID string) (*Rules, error) {
 	if policyID == "" || policyID == DefaultID {

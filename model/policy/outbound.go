@@ -14,6 +14,28 @@ import (
 // Ruleset returns the data that r was compiled from. It is shared and must not be modified.
 func (r *Rules) Ruleset() *Ruleset { return &r.source }
 
+// Restores reports whether models get placeholders, whose values are restored in the answers.
+func (r *Rules) Restores() bool { return r.reversible }
+
+// WithPatternsOf returns the ruleset of r with the custom expressions that other rulesets apply to
+// input. It returns r if they have none. Their exceptions are left out, because those would also
+// weaken the rules of r. r must be the default ruleset, and others at most two.
+func (r *Rules) WithPatternsOf(others []*Rules) (*Rules, error) {
+	merged := r.source
+	for _, other := range others {
+		for _, e := range other.source.Custom {
+			if !other.reportOnly && e.Direction != Out && !slices.Contains(merged.Custom, e) {
+				merged.Custom = append(merged.Custom, e)
+			}
+		}
+	}
+
+	if len(merged.Custom) == 0 {
+		return r, nil
+	}
+	return Compile(merged)
+}
+
 // Blocks reports whether CheckOutbound or Files can refuse anything.
 func (r *Rules) Blocks() bool {
 	return !r.reportOnly && (r.noFiles || slices.ContainsFunc(r.in.custom, (*expression).denies))

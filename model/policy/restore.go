@@ -21,9 +21,10 @@ type restorer struct {
 	vault *vault
 	held  string // may be the beginning of a placeholder
 	json  quoting
-	urls  *urlGuard // nil if values are restored in addresses too
-	size  int       // of the values so far
-	limit int       // of size; 0 means maxRestored
+	urls  *urlGuard  // nil if values are restored in addresses too
+	buyer *buyerView // nil if all values are restored
+	size  int        // of the values so far
+	limit int        // of size; 0 means maxRestored
 	// restored lists the values since the last call of take, each once.
 	restored []model.Restored
 	listed   map[*hidden]bool
@@ -47,7 +48,7 @@ func (r *restorer) push(piece string, final bool) string {
 			at++
 			continue
 		}
-		if !r.urls.admits(h.before, h.Value) {
+		if !r.buyer.shows(h.hidden) || !r.urls.admits(h.before, h.Value) {
 			r.skip(text[at : at+h.size])
 			at += h.size
 			continue

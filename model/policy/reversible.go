@@ -25,6 +25,7 @@ type reversible struct {
 	mu    sync.Mutex
 	vault *vault
 	tools []model.Tool // as the model sees them
+	buyer *buyerView   // nil unless the answer goes to a buyer
 }
 
 var _ model.ReversibleRules = (*reversible)(nil)
@@ -47,6 +48,9 @@ func (r *reversible) Request(req *model.ChatRequest) (*model.ChatRequest, model.
 	if len(out.Tools) > 0 {
 		r.tools = out.Tools
 	}
+	if req.Buyer != nil {
+		r.buyer = newBuyerView(*req.Buyer, r.vault)
+	}
 	return out, outcome, err
 }
 
@@ -55,7 +59,13 @@ func (r *reversible) Request(req *model.ChatRequest) (*model.ChatRequest, model.
 func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	restore := restorer{vault: r.vault, urls: r.imageGuard()}
+
+	var written []model.Redaction
+	if r.buyer != nil {
+		m, written = r.redactWritten(m)
+	}
+
+	restore := restorer{vault: r.vault, urls: r.imageGuard(), buyer: r.buyer}
 	m.Content, m.Parts = restore.blocks(&m)
 	m.Restored, m.ToolCalls, m.Commentary = restore.take(), slices.Clone(m.ToolCalls), slices.Clone(m.Commentary)
 	for i, text := range m.Commentary {
@@ -67,6 +77,7 @@ func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome
 	restore.urls = nil // a tool gets its values also in an address
 	for i := range m.ToolCalls {
 		if call := &m.ToolCalls[i]; r.restoresInto(call.Name) {
+			restore.buyer = r.viewFor(call.Name)
 			call.Arguments = restore.arguments(call.Arguments, r.tool(call.Name).InputSchema)
 			call.Restored = restore.take()
 		}
@@ -75,6 +86,9 @@ func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome
 		return model.Message{Role: m.Role}, allowed, err
 	}
 	m, outcome, err := r.Rules.Answer(m)
+	if err == nil {
+		outcome = withRedactions(outcome, written)
+	}
 	if err == nil && restore.size > 0 {
 		outcome.Reasons = append(slices.Clip(outcome.Reasons), ReasonRestored)
 	}
@@ -125,7 +139,14 @@ func (r *reversible) restoresInto(name string) bool {
 func (r *reversible) Stream() model.Filter {
 	next := r.filter(r.Answer)
 	next.args.vault = r.vault
-	return &restoringFilter{rules: r, restore: restorer{vault: r.vault, urls: r.imageGuard()}, next: next}
+	restoring := &restoringFilter{rules: r, restore: restorer{vault: r.vault, urls: r.imageGuard(), buyer: r.buyer}, next: next}
+	if r.buyer == nil {
+		return restoring
+	}
+
+	// Answer gets the tool calls and the commentary from the second filter.
+	unchanged := func(m model.Message) (model.Message, model.PolicyOutcome, error) { return m, allowed, nil }
+	return filterPair{r.writtenRules().filter(unchanged), restoring}
 }
 
 // restoringFilter restores the text of a stream before the rules for answers see it.

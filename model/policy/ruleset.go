@@ -28,6 +28,9 @@ const (
 	MaxMatch        = 512
 )
 
+// maxMerged limits the expressions that Rules.WithPatternsOf adds to the default ruleset.
+const maxMerged = 2 * MaxExpressions
+
 // The directions to which a rule can apply.
 const (
 	In   = "in"
@@ -44,7 +47,7 @@ const (
 // Ruleset is a policy in the form of data.
 type Ruleset struct {
 	ID string `json:"policy_id"`
-	// Redact lists the types of data to redact; see Types.
+	// Redact lists the types of data to redact; see Types. A put fills in a nil list.
 	Redact []string `json:"redact"`
 	// Custom lists further expressions to redact, as type "custom:<name>".
 	Custom []Expression `json:"custom,omitempty"`
@@ -158,7 +161,11 @@ func Compile(r Ruleset) (*Rules, error) {
 	default:
 		return nil, fault.Invalid("files", "The field \"files\" must be \"allow\" or \"refuse\".")
 	}
-	if len(r.Custom)+len(r.Deny) > MaxExpressions {
+	limit := MaxExpressions
+	if r.ID == DefaultID {
+		limit = maxMerged
+	}
+	if len(r.Custom)+len(r.Deny) > limit {
 		return nil, fault.Invalid("custom",
 			"The ruleset's \"custom\" and \"deny\" lists must contain at most %d patterns in total.", MaxExpressions)
 	}
@@ -360,7 +367,7 @@ func (s *searcher) across(i, end int) (name string, matchEnd int, open bool) {
 	}
 
 	// The scanner may still ask for the same positions.
-	var next [MaxExpressions]match
+	var next [maxMerged]match
 	name, v := s.at(i)
 	copy(next[:], s.next)
 	defer copy(s.next, next[:])

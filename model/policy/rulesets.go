@@ -112,7 +112,7 @@ func (r *Rulesets) List(ctx context.Context, read storage.Read, tenantID, cursor
 // Put creates a ruleset or replaces the one with its id; created reports which. If the ruleset can't be compiled, it returns
 // fault.InvalidRequest with the field, and for DefaultID fault.Conflict.
 func (r *Rulesets) Put(ctx context.Context, by tenancy.Actor, set Ruleset) (stored *Stored, created bool, index uint64, err error) {
-	if err := r.Check(&set); err != nil {
+	if err := r.Check(ctx, by.Auth.TenantID, &set); err != nil {
 		return nil, false, 0, err
 	}
 	done, index, err := r.commands.put.Do(ctx, r.records.Store, id.New(id.Command), putArgs{By: by.ForTenant(), Ruleset: set})
@@ -122,16 +122,30 @@ func (r *Rulesets) Put(ctx context.Context, by tenancy.Actor, set Ruleset) (stor
 	return &done.Stored, done.Created, index, nil
 }
 
-// Check validates set as Put does, and changes it to the form in which it would be stored.
-func (r *Rulesets) Check(set *Ruleset) error {
-	if _, err := Compile(*set); err != nil {
-		return strictjson.Within("ruleset", err)
-	}
+// Check validates set as Put does, and changes it to the form in which it would be stored. Without a
+// list of types, it keeps that of the stored ruleset, and a new ruleset gets all types.
+func (r *Rulesets) Check(ctx context.Context, tenantID string, set *Ruleset) error {
 	if set.ID == DefaultID {
 		return isDefault()
 	}
-	if set.Redact == nil {
-		set.Redact = []string{}
+	if _, err := Compile(*set); err != nil {
+		return strictjson.Within("ruleset", err)
+	}
+	if faults := set.garbledPatterns(); len(faults) > 0 {
+		return strictjson.Within("ruleset", faults[0])
+	}
+	if set.Redact != nil {
+		return nil
+	}
+
+	stored, _, err := r.Get(ctx, storage.Read{}, tenantID, set.ID)
+	switch {
+	case fault.Is(err, fault.NotFound):
+		set.Redact = Types()
+	case err != nil:
+		return err
+	default:
+		set.Redact = append([]string{}, stored.Redact...)
 	}
 	return nil
 }

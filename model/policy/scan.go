@@ -227,10 +227,10 @@ func (s *scanner) take() string {
 
 func isDenial(name string) bool { return strings.HasPrefix(name, denyPrefix) }
 
-// markPrefix begins the mark that replaces a value for good.
-const markPrefix = "[REDACTED:"
+// MarkPrefix begins the mark that replaces a value for good.
+const MarkPrefix = "[REDACTED:"
 
-func replacement(name string) string { return markPrefix + name + "]" }
+func replacement(name string) string { return MarkPrefix + name + "]" }
 
 // scan applies the rules to a complete text. out is only written if something is redacted.
 func (s *scanner) scan(text string) {

@@ -45,8 +45,9 @@ var (
 		kind:     resourcekind.Of("ruleset"),
 		empty:    func() any { return new(client.Ruleset) },
 		Explains: "A ruleset defines which data is redacted and which text is blocked. You can choose a ruleset for each agent and route.",
-		Blank:    "{\n  \"redact\": [\"email\", \"card\", \"secret\"]\n}", fields: objectform.Ruleset,
-		line: policyLine, try: (*request).tryPolicy, Hint: "Enter text to check",
+		Blank:    "{\n  \"redact\": [\"email\", \"phone\", \"card\", \"iban\", \"ssn\", \"ip\", \"secret\"]\n}",
+		fields:   objectform.Ruleset,
+		line:     policyLine, try: (*request).tryPolicy, Hint: "Enter text to check",
 	}
 )
 

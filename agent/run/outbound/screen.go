@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
@@ -78,13 +79,15 @@ type outboundRules struct {
 func (o *outboundRules) empty() bool { return len(o.blocking) == 0 && o.redacting == nil }
 
 // outboundRules returns the tenant's default ruleset, that of the local agent with this id if there
-// is one, and the ruleset named redact. The error is fault.NotFound if one of them doesn't exist.
+// is one, and the ruleset named redact. If that is policy.DefaultID, it also redacts the patterns of
+// the other two. The error is fault.NotFound if one of them doesn't exist.
 func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact string) (*outboundRules, error) {
 	o := new(outboundRules)
 	if s.rulesets == nil {
 		return o, nil
 	}
 	ids := []string{redact}
+	addsPatterns := false
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
 		tenant, err := s.tenants.Tenant(r, tenantID)
 		if err != nil {
@@ -93,6 +96,14 @@ func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact 
 		if ids = append(ids, tenant.DefaultPolicyID); redact != "" {
 			o.pseudonymKey = pseudonymKey(tenant)
 		}
+		if redact == policy.DefaultID {
+			err := feature.SafeDefaults.Require(r)
+			if err != nil && !fault.Is(err, fault.UnsupportedCapability) {
+				return err
+			}
+			addsPatterns = err == nil
+		}
+
 		local, err := s.agents.Agent(r, tenantID, agentID)
 		if err == nil {
 			ids = append(ids, local.PolicyID)
@@ -104,6 +115,8 @@ func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact 
 	if err != nil {
 		return nil, err
 	}
+
+	var all []*policy.Rules
 	slices.Sort(ids)
 	for _, policyID := range slices.Compact(ids) {
 		if policyID == "" {
@@ -124,8 +137,13 @@ func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact 
 		if policyID == redact {
 			o.redacting = rules
 		}
+		all = append(all, rules)
 	}
-	return o, nil
+
+	if addsPatterns {
+		o.redacting, err = o.redacting.WithPatternsOf(all)
+	}
+	return o, err
 }
 
 // check returns fault.PolicyBlocked if a deny rule matches. what names the content, for the message.

@@ -97,9 +97,13 @@ func (v *originView) withhold(ctx context.Context, read storage.Read, reduce fun
 // from. A change of the grant applies from the next event on.
 func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 	view := &originView{s: s, Keys: state.KeysOf(tenantID, runID)}
+	values := s.seller.ViewOf(view.Keys)
 	return func(ctx context.Context, frames []byte) ([]byte, error) {
+		hasCalls := true
+
 		// This node's copy is at least as new as the frames.
 		err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) (err error) {
+			hasCalls = mentions(frames, event.RunWaiting)
 			if view.inbound.Stream {
 				frames, err = w.withDeltas(frames)
 			} else {
@@ -107,6 +111,9 @@ func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 			}
 			return err
 		})
+		if err == nil && hasCalls {
+			frames, err = values.Frames(ctx, frames)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -158,7 +165,13 @@ func (s *Service) ResolvedForPeer(ctx context.Context, tenantID, runID string, c
 	if err != nil {
 		return nil, err
 	}
-	return c, refused
+	if refused != nil || c == nil {
+		return c, refused
+	}
+
+	shown := *c
+	shown.Input, err = s.seller.ViewOf(view.Keys).Input(ctx, c.Input)
+	return &shown, err
 }
 
 // withTerms returns frames for a run's origin with what it charges by: the terms of this cluster's

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/money"
@@ -23,7 +24,9 @@ type Options struct {
 	StackID, Organization string
 	// Peerings, if set, say what other organisations may see of their runs.
 	Peerings run.Peerings
-	Logger   *zap.Logger
+	// Seller, if set, keeps this organisation's values out of the tool calls that they see.
+	Seller *placeholder.Seller
+	Logger *zap.Logger
 }
 
 // Service reads and lists runs. It is safe for concurrent use.
@@ -31,12 +34,13 @@ type Service struct {
 	store        storage.Store
 	stackID, org string
 	peerings     run.Peerings
+	seller       *placeholder.Seller
 	log          *zap.Logger
 }
 
 // New returns a Service.
 func New(o Options) *Service {
-	return &Service{store: o.Store, stackID: o.StackID, org: o.Organization, peerings: o.Peerings, log: o.Logger}
+	return &Service{store: o.Store, stackID: o.StackID, org: o.Organization, peerings: o.Peerings, seller: o.Seller, log: o.Logger}
 }
 
 // Get returns one run with its input, or fault.NotFound.

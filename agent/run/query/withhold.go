@@ -292,6 +292,9 @@ func (w *withholding) explain(e, out *payload.Error) {
 		out.Details["reason"], message = reason, "The agent at %s does not accept data with the run's "+fmt.Sprint(reason)+"."
 	case reason == outputlimit.ReasonDiscarded: // the origin must not take it for an outage
 		out.Details["reason"], message = reason, "An answer at %s reached a reduced output limit, and was discarded."
+	case reason == payload.ReasonRedactedArgument:
+		out.Code = fault.PolicyBlocked
+		out.Details["reason"], message = reason, "The agent at %s could not call a tool. "+payload.RedactedArgumentAdvice
 	case reason == model.ReasonNoTools:
 		out.Details["reason"], message = reason, "The model of the agent at %s can't call tools."
 	case e.Code == fault.StepLimit:

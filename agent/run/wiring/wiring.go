@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/inbound"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/reconcile"
 	"github.com/nexixai/agentos/agent/run/replay"
@@ -120,8 +121,12 @@ func New(o Options) *Parts {
 		Store: o.Store, Tenants: c.tenants, Agents: c.agents, ClusterID: o.ClusterID, Rulesets: o.Rulesets, Files: o.Files,
 	})
 	p := &Parts{History: history.New(o.Store, c.tenants, c.agents, o.Rulesets)}
+	var seller *placeholder.Seller
+	if o.Rulesets != nil {
+		seller = &placeholder.Seller{Store: o.Store, Tenants: c.tenants, Agents: c.agents, Rulesets: o.Rulesets}
+	}
 	p.Query = query.New(query.Options{
-		Store: o.Store, StackID: o.StackID, Organization: o.Organization, Peerings: o.Peerings, Logger: log,
+		Store: o.Store, StackID: o.StackID, Organization: o.Organization, Peerings: o.Peerings, Seller: seller, Logger: log,
 	})
 	p.Service = service.New(service.Options{
 		Store: o.Store, Commands: c.Runs, Queries: p.Query, Screener: screener,

@@ -9162,7 +9162,7 @@ components:
             tenant_id: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: One is made up when it is left out.}
             name: {type: string, minLength: 1, maxLength: 256, description: The id when it is left out.}
             plan_tier: {type: string, enum: [demo, standard, enterprise], default: standard}
-            default_policy_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", default: pol_default}
+            default_policy_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", default: pol_reversible}
             entitlements: {$ref: "#/components/schemas/EntitlementsChange"}
             quotas: {$ref: "#/components/schemas/QuotasChange"}
             metadata: {$ref: "#/components/schemas/TenantMetadataChange"}

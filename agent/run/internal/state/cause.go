@@ -132,7 +132,8 @@ func (st *State) causeForParent(r storage.Reader, body []byte) (payload.Details,
 	due, unreachable := fee == "true", string(JSONMember(body, payload.UnreachableMember)) == "true"
 	undelivered := unreachable || st.Summary.ModelCalls+st.Summary.ToolCalls == 0
 	var cause string
-	if failure := decodeFailure(body); failure != nil && (due || !unreachable) {
+	failure := decodeFailure(body)
+	if failure != nil && (due || !unreachable) {
 		cause = bill.CauseOf(failure, due)
 		undelivered = undelivered || failure.Undelivered() || cause == payload.CauseInput && fee == "false"
 	}
@@ -141,6 +142,9 @@ func (st *State) causeForParent(r storage.Reader, body []byte) (payload.Details,
 		cause = payload.CauseLimit // it may be the supplier's own
 	}
 	details := payload.Details{}
+	if failure != nil && failure.Details["reason"] == payload.ReasonRedactedArgument {
+		details["reason"] = payload.ReasonRedactedArgument
+	}
 	if cause != "" {
 		details[payload.DetailCause] = cause
 	}

@@ -36,7 +36,9 @@ func policyCommand(a *cli.App) *cobra.Command {
 			Use: "put RULESET --file FILE", Short: "Create or replace a ruleset",
 			Long: `Create or replace a ruleset, from a JSON or YAML file with its fields (redact, custom, deny, allow,
 reversible, report_only, limits). They stand at the top level or under "ruleset", as "rulesets get --output json" prints
-them. Unknown fields are rejected.`,
+them. Unknown fields are rejected.
+
+Without "redact", a new ruleset hides all built-in types, and a stored one keeps its list. "redact: []" hides none.`,
 			Example: `  agentos rulesets put pol_mine --file policy.yaml
   echo '{"redact":["email","phone"],"deny":[{"name":"word","pattern":"(?i)secret project"}]}' | agentos rulesets put pol_mine --file -`,
 		}, func(v *client.Ruleset) { v.ID, v.TenantID, v.ManagedBy = "", "", "" }, (*client.Client).PutRuleset),
