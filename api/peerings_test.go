@@ -246,7 +246,7 @@ func TestPeerings_ExportsAreChecked(t *testing.T) {
 		return request{method: "PUT", path: peerings + "/prg_a/exports", key: key, body: body}
 	}
 	grant := func(members string) string {
-		return `{"exports":[{"tenant_id":"tnt_x","local_tenant_id":"tnt_a","scopes":["runs:create"]` + members + `}]}`
+		return `{"exports":[{"tenant_id":"tnt_x","local_tenant_id":"tnt_a","scopes":["runs:read"]` + members + `}]}`
 	}
 	for field, body := range map[string]string{
 		"exports":                               `{}`,
@@ -266,7 +266,8 @@ func TestPeerings_ExportsAreChecked(t *testing.T) {
 		acme.refuse(400, "invalid_request", put(`{"exports":[{"tenant_id":"tnt_x","local_tenant_id":"tnt_a","scopes":["`+scope+`"]}]}`))
 	}
 	acme.refuse(400, "invalid_request", put(`{"exports":[{"tenant_id":"tnt_x","local_tenant_id":"tnt_a"}]}`))
-	a := acme.want(200, put(grant("")))
+	acme.refuse(400, "invalid_request", put(grant(`,"agents":["*","agt_a"]`)))
+	a := acme.want(200, put(grant(`,"agents":["*"]`)))
 	if _, bound := a.body["exports"].([]any)[0].(map[string]any)["agents"]; bound {
 		t.Errorf("no bound became one: %s", a.raw)
 	}

@@ -110,7 +110,7 @@ func (o *organisation) forwardTo(other *organisation) {
 	o.must(err)
 	_, err = other.admin.PutExports(o.Context(), peering.ID, []client.Grant{{TenantID: busyTenant, LocalTenantID: busyTenant, Scopes: []string{
 		"runs:create", "runs:read", "runs:cancel", "events:read", "tools:invoke", "models:invoke",
-	}}})
+	}, Agents: []string{"*"}, Journal: "full"}})
 	o.must(err)
 	_, err = other.admin.AddOffer(o.Context(), client.NewOffer{
 		TenantID: busyTenant, ModelRef: "tier:fast", Organization: peering.ID, KeepGrant: true,

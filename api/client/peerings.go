@@ -43,15 +43,19 @@ type Peering struct {
 }
 
 // Grant is what one side lets the other do for one tenant.
+// PutExports keeps the stored value of Scopes, Agents and Journal if they are zero.
 type Grant struct {
-	TenantID      string       `json:"tenant_id"`       // theirs
-	LocalTenantID string       `json:"local_tenant_id"` // ours
-	Scopes        []string     `json:"scopes"`
-	Quotas        *GrantQuotas `json:"quotas,omitempty"`
-	// Agents restricts the agents that may be run; nil means no restriction, an empty list allows none.
+	TenantID      string `json:"tenant_id"`       // theirs
+	LocalTenantID string `json:"local_tenant_id"` // ours
+	// Scopes are by default runs:create, runs:read, runs:cancel and tools:invoke.
+	Scopes []string     `json:"scopes,omitzero"`
+	Quotas *GrantQuotas `json:"quotas,omitempty"`
+	// Agents restricts the agents that may be run; an empty list allows none. A new grant must name
+	// them. "*" lifts the restriction, and is read back as nil.
 	Agents                []string `json:"agents,omitzero"`
 	MaxDataClassification string   `json:"max_data_classification,omitempty"`
-	// Journal says what the caller sees of its runs: "full" (the default), or "withheld" for results only.
+	// Journal says what the caller sees of its runs: "withheld" for results only, or "full". A new
+	// grant withholds by default. In a grant that was read, "" means "full".
 	Journal string `json:"journal,omitempty"`
 }
 

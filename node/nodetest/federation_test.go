@@ -31,7 +31,9 @@ func lead(t *testing.T, from, to *nodetest.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	id := pair(t, from.Node(0), to.Node(0))
-	_, err := to.Node(0).Client().PutExports(ctx, id, []client.Grant{{TenantID: tenant, LocalTenantID: tenant, Scopes: grantScopes}})
+	_, err := to.Node(0).Client().PutExports(ctx, id, []client.Grant{{
+		TenantID: tenant, LocalTenantID: tenant, Scopes: grantScopes, Agents: []string{"*"}, Journal: "full",
+	}})
 	if err == nil {
 		_, err = from.Node(0).Client().PutRoute(ctx, "rte_"+to.Organization, client.Route{
 			Match: client.RouteMatch{AgentID: summarizer}, Targets: []client.RouteTarget{{Organization: to.Organization}},

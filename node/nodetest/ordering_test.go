@@ -425,7 +425,7 @@ func TestOrdering_OutdatedSeller(t *testing.T) {
 	globex.WaitEqual()
 	leaveCluster(t, globex, outdated)
 
-	grant(nil)
+	grant([]string{"*"})
 	for _, n := range globex.Nodes() {
 		if n != outdated {
 			awaitPoll(t, buyer, n)

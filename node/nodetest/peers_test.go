@@ -55,7 +55,9 @@ func TestPeers_seen(t *testing.T) {
 	globex.WaitReady()
 	there := globex.Node(0)
 	peeringID := pair(t, acme.Node(0), there)
-	grants := []client.Grant{{TenantID: "tnt_demo", LocalTenantID: "tnt_demo", Scopes: []string{"runs:create", "runs:read", "agents:read"}}}
+	grants := []client.Grant{{
+		TenantID: "tnt_demo", LocalTenantID: "tnt_demo", Agents: []string{"*"}, Scopes: []string{"runs:create", "runs:read", "agents:read"},
+	}}
 	if _, err := there.Client().PutExports(t.Context(), peeringID, grants); err != nil {
 		t.Fatal(err)
 	}

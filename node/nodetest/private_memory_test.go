@@ -118,7 +118,7 @@ func TestPrivateMemory_NarrowedGrant(t *testing.T) {
 	wantMemory(t, intact, true)
 }
 
-// Another organisation gets private memory like a customer, unless its grant was made by hand.
+// Another organisation gets private memory like a customer, also under a grant that was made by hand.
 func TestPrivateMemory_Partner(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t)
@@ -135,5 +135,5 @@ func TestPrivateMemory_Partner(t *testing.T) {
 	result(s.PutExports(t.Context(), m.peeringID, nil))(t)
 	result(s.PutExports(t.Context(), m.peeringID, grants))(t)
 	m.sell(t, client.NewOffer{AgentID: "agt_front"})
-	wantMemory(t, buyer, false)
+	wantMemory(t, buyer, true)
 }

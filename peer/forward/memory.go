@@ -41,12 +41,12 @@ func (e *Executor) addMemoryScopes(ctx context.Context, by *Caller, a *inbound.A
 	return err
 }
 
-// offeredRights is g.Rights, with the memory scopes too if the agent's offer includes private memory.
+// offeredRights is g.Rights, with the memory scopes too if the agent has private memory under g.
 func offeredRights(
 	r storage.Reader, peeringID string, g registry.Grant, agentID string, asked []tenancy.Scope,
 ) ([]tenancy.Scope, error) {
-	offer, err := registry.GetOffer(r, peeringID, &g, agentID)
-	if offer.IncludesPrivateMemory() {
+	private, err := g.HasPrivateMemory(r, peeringID, agentID)
+	if private {
 		g.Scopes = append(slices.Clip(g.Scopes), tenancy.MemoryRead, tenancy.MemoryWrite)
 	}
 	return g.Rights(asked), err

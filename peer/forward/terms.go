@@ -25,7 +25,7 @@ const (
 func applyOffer(tx storage.Tx, p *registry.Peering, grant *registry.Grant, in *inbound.Inbound) error {
 	agentID, accepted := in.Create.AgentID, in.Terms
 	offer, err := registry.GetOffer(tx, in.Origin.PeeringID, grant, agentID)
-	if len(grant.Rights(in.AddedScopes)) < len(in.AddedScopes) { // they are an offer's, which may have just been deleted
+	if len(grant.Rights(in.AddedScopes)) < len(in.AddedScopes) { // they are only for private memory
 		in.PrivateMemory = true
 	}
 

@@ -123,7 +123,7 @@ func keepOthersWithheld(tx storage.Tx, by tenancy.By, o *registry.Offer) (warnin
 }
 
 // missingScopes returns the scopes that g lacks for runs under o. Memory is granted only if the agent
-// uses it now, so that a later change of the agent doesn't share any.
+// uses it now and the offer doesn't include it, so that no later change of an agent or of g shares any.
 func missingScopes(g *registry.Grant, o *registry.Offer, reached *reach.Set, consent consent) []tenancy.Scope {
 	needed := registry.OfferScopes()
 
@@ -133,7 +133,8 @@ func missingScopes(g *registry.Grant, o *registry.Offer, reached *reach.Set, con
 
 	for _, scope := range []tenancy.Scope{tenancy.MemoryRead, tenancy.MemoryWrite} {
 		grants := func(m reach.Memory) bool {
-			return m.Scope == scope && (m.AgentID == o.AgentID || m.Search || forCalledAgents)
+			included := m.SharedNamespace == "" && o.IncludesPrivateMemory()
+			return m.Scope == scope && !included && (m.AgentID == o.AgentID || m.Search || forCalledAgents)
 		}
 		if !o.MemoryWithdrawn() && slices.ContainsFunc(reached.Memory, grants) {
 			needed = append(needed, scope)

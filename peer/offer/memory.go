@@ -74,7 +74,10 @@ func (c *Commands) newScopes(
 		return added, warnings, nil
 	}
 
-	granted := hasMemory(added) || hasMemory(g.Scopes)
+	usesIncluded := o.IncludesPrivateMemory() && slices.ContainsFunc(reached.Memory, func(m reach.Memory) bool {
+		return m.AgentID == o.AgentID || m.Search
+	})
+	granted := usesIncluded || hasMemory(added) || hasMemory(g.Scopes)
 	shares := slices.ContainsFunc(reached.Memory, func(m reach.Memory) bool {
 		return m.SharedNamespace != "" && (granted || m.AgentID == o.AgentID)
 	})

@@ -189,7 +189,17 @@ func (s *Service) List(ctx context.Context, r storage.Read, cursor string, limit
 }
 
 // SetExports replaces what the other side may do here. A nil list means the same as an empty one: nothing.
+// The grants are completed before the command, so that a leader of the previous release stores the same.
 func (s *Service) SetExports(ctx context.Context, by tenancy.Actor, peeringID string, exports []registry.Grant) (*registry.Peering, uint64, error) {
+	before, _, err := s.Get(ctx, storage.Read{Consistency: storage.Linearizable}, peeringID)
+	if err != nil {
+		return nil, 0, err
+	}
+	exports, err = before.CompleteExports(exports)
+	if err != nil {
+		return nil, 0, err
+	}
+
 	args := registry.PeeringChange{PeeringID: peeringID, Grants: exports, By: by.ForPlatform()}
 	p, index, err := s.o.Commands.SetExports.Do(ctx, s.o.Store, id.New(id.Command), args)
 	if err != nil {

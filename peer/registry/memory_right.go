@@ -13,7 +13,12 @@ const (
 	memoryIncluded
 	// memoryWithdrawn means that the operator has chosen the grant's memory scopes, and omitted one.
 	memoryWithdrawn
+	// memoryForAllAgents is memoryIncluded, also for the agents that have no offer. Only grants have it.
+	memoryForAllAgents
 )
+
+// storedForAllAgents is the stored form of memoryForAllAgents.
+const storedForAllAgents = `"all_agents"`
 
 // decodeMemoryRight returns the right that a value of Offer.PrivateMemory stands for.
 func decodeMemoryRight(stored *bool) memoryRight {
@@ -33,14 +38,25 @@ func (r memoryRight) encode() *bool {
 		return nil
 	}
 
-	return new(r == memoryIncluded)
+	return new(r != memoryWithdrawn)
 }
 
 // MarshalJSON implements json.Marshaler.
-func (r memoryRight) MarshalJSON() ([]byte, error) { return json.Marshal(r.encode()) }
+func (r memoryRight) MarshalJSON() ([]byte, error) {
+	if r == memoryForAllAgents {
+		return []byte(storedForAllAgents), nil
+	}
+
+	return json.Marshal(r.encode())
+}
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (r *memoryRight) UnmarshalJSON(data []byte) error {
+	if string(data) == storedForAllAgents {
+		*r = memoryForAllAgents
+		return nil
+	}
+
 	var stored *bool
 	if err := json.Unmarshal(data, &stored); err != nil {
 		return err

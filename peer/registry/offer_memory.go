@@ -5,12 +5,13 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// OfferScopes returns the scopes that every offer adds to its grant.
+// OfferScopes returns the scopes that every offer adds to its grant. They are also those of a new grant.
 func OfferScopes() []tenancy.Scope {
 	return []tenancy.Scope{tenancy.RunsCreate, tenancy.RunsRead, tenancy.RunsCancel, tenancy.ToolsInvoke}
 }
@@ -48,6 +49,17 @@ func (m grantMemory) save(tx storage.Tx, peeringID string) error {
 	return jsonkv.Set(tx, grantMemoryKeys+peeringID, m)
 }
 
+// HasPrivateMemory reports whether the runs of an agent under g need no scopes for private memory.
+func (g *Grant) HasPrivateMemory(r storage.Reader, peeringID, agentID string) (bool, error) {
+	o, err := GetOffer(r, peeringID, g, agentID)
+	if o != nil || err != nil {
+		return o.IncludesPrivateMemory(), err
+	}
+
+	kept, err := readGrantMemory(r, peeringID)
+	return kept[g.TenantID] == memoryForAllAgents, err
+}
+
 // IncludeBuyerMemory lets the buyer of a local peering use private memory without scopes.
 func IncludeBuyerMemory(tx storage.Tx, p *Peering) error {
 	return grantMemory{p.Local.BuyerID: memoryIncluded}.save(tx, p.ID)
@@ -83,7 +95,7 @@ func (o *Offer) keepPrivateMemory(tx storage.Tx) error {
 	}
 
 	kept, err := readGrantMemory(tx, o.PeeringID)
-	if err != nil {
+	if err != nil || kept[o.PartnerTenantID] == memoryForAllAgents {
 		return err
 	}
 
@@ -127,21 +139,32 @@ func (c grantChange) apply(right memoryRight) memoryRight {
 		return memoryWithdrawn
 	case c.memoryChosen:
 		return memoryByGrant
-	case c.narrowed && right == memoryIncluded:
+	case c.narrowed && right != memoryWithdrawn:
 		return memoryByGrant
 	}
 
 	return right
 }
 
-// narrowMemory ends the private memory of the grants that get other memory scopes from the new
-// exports, or lose one of the OfferScopes.
-func narrowMemory(tx storage.Tx, peeringID string, exports []Grant) error {
+// resemblesOffer reports whether g has the OfferScopes, and no memory scope.
+func (g *Grant) resemblesOffer() bool {
+	lacks := func(s tenancy.Scope) bool { return !slices.Contains(g.Scopes, s) }
+	return !slices.ContainsFunc(OfferScopes(), lacks) && !slices.ContainsFunc(g.Scopes, IsMemoryScope)
+}
+
+// updateMemory gives private memory to the new grants that resemble an offer's. It ends the private
+// memory of the grants that get other memory scopes from the new exports, or lose one of the OfferScopes.
+func updateMemory(tx storage.Tx, peeringID string, exports []Grant) error {
 	before, err := GetPeering(tx, peeringID)
 	if err != nil {
 		return err
 	}
 	kept, err := readGrantMemory(tx, peeringID)
+	if err != nil {
+		return err
+	}
+
+	version, err := feature.StoreVersion(tx)
 	if err != nil {
 		return err
 	}
@@ -152,7 +175,10 @@ func narrowMemory(tx storage.Tx, peeringID string, exports []Grant) error {
 		change := compareGrants(former, g)
 
 		tracked := kept[g.TenantID] != memoryByGrant || change.memoryRemoved
-		if tracked && !change.replaced {
+		switch {
+		case change.replaced && g.resemblesOffer() && feature.SafeDefaults.In(version):
+			next[g.TenantID] = memoryForAllAgents
+		case tracked && !change.replaced:
 			next[g.TenantID] = change.apply(kept[g.TenantID])
 		}
 	}
@@ -160,10 +186,11 @@ func narrowMemory(tx storage.Tx, peeringID string, exports []Grant) error {
 		return err
 	}
 
-	return narrowOffers(tx, &before, &Peering{Exports: exports})
+	return next.updateOffers(tx, &before, &Peering{Exports: exports})
 }
 
-func narrowOffers(tx storage.Tx, before, after *Peering) error {
+// updateOffers makes the offers of a peering follow their grants, whose rights are in m.
+func (m grantMemory) updateOffers(tx storage.Tx, before, after *Peering) error {
 	offers, err := ListOffers(tx, before.ID)
 	if err != nil {
 		return err
@@ -177,6 +204,9 @@ func narrowOffers(tx storage.Tx, before, after *Peering) error {
 		}
 
 		right := compareGrants(former, g).apply(o.memoryRight())
+		if g.LocalTenantID != "" && m[g.TenantID] == memoryForAllAgents {
+			right = memoryIncluded
+		}
 		if right == o.memoryRight() {
 			continue
 		}

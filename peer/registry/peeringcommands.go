@@ -211,7 +211,7 @@ func setExports(tx storage.Tx, c PeeringChange) (Peering, error) {
 	if err != nil {
 		return Peering{}, err
 	}
-	if err := narrowMemory(tx, c.PeeringID, exports); err != nil {
+	if err := updateMemory(tx, c.PeeringID, exports); err != nil {
 		return Peering{}, err
 	}
 	return set(tx, &c, "peering.exports", func(p *Peering) *[]Grant { return &p.Exports }, exports)

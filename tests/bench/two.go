@@ -66,10 +66,10 @@ func (t *two) pair(b *bench, url string) {
 	invited := ours.Want(b.stage, 201, "POST", peerings, harness.JSON(`{"url":%q}`, url))
 	id := invited.Str("peering.peering_id")
 	theirs.Want(b.stage, 201, "POST", peerings, map[string]any{"token": invited.Str("token"), "expect_fingerprint": invited.Str("peering.fingerprints.ours")})
-	theirs.Want(b.stage, 200, "PUT", peerings+"/"+id+"/exports", map[string]any{"exports": []any{map[string]any{
+	theirs.PutOpenExports(b.stage, 200, id, []any{map[string]any{
 		"tenant_id": t.tenant.ID, "local_tenant_id": t.theirs.ID, "quotas": map[string]*int{"max_concurrent_runs": t.slots},
 		"scopes": []string{"runs:create", "runs:read", "runs:cancel", "events:read", "tools:invoke", "models:invoke", "memory:read", "memory:write"},
-	}}})
+	}})
 	t.tenant.Want(b.stage, 201, "PUT", "/v1/federation/routes/rte_bench", map[string]any{"route": map[string]any{
 		"match": map[string]any{"agent_id": t.theirs.Agent}, "targets": []any{map[string]any{"organization": "globex"}},
 	}})

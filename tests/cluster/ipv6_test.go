@@ -80,7 +80,7 @@ func TestMachines_IPv6Only(t *testing.T) {
 		t.Errorf("public addresses are warned of:\n%s", said)
 	}
 	m.run(globex, globex, "peerings accept --token-file invitation")
-	m.run(globex, globex, "peerings exports acme --add --tenant tnt_demo")
+	m.run(globex, globex, "peerings exports acme --add --tenant tnt_demo --agents agt_sample_echo_v1")
 	m.run(a, a, "routes put rte_globex --agent agt_sample_echo_v1 --to globex")
 	m.await(globex, globex, "peers list --output json", `"reachable": true`, 4)
 

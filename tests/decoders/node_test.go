@@ -57,7 +57,7 @@ func startPeer(t *testing.T) *testNode {
 	bought, err := buyer.Client().AcceptPeer(t.Context(), invitation.Token, invitation.Peering.Fingerprints.Ours)
 	must(t, err)
 
-	grant := client.Grant{TenantID: "tnt_demo", LocalTenantID: "tnt_demo", Scopes: []string{"runs:create", "runs:read"}}
+	grant := client.Grant{TenantID: "tnt_demo", LocalTenantID: "tnt_demo", Agents: []string{"*"}, Journal: "full"}
 	sold, err := seller.Client().PutExports(t.Context(), bought.ID, []client.Grant{grant})
 	must(t, err)
 

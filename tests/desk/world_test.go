@@ -80,9 +80,9 @@ func (w *world) pair(t *testing.T) {
 	invited := inviter.Want(t, 201, "POST", "/v1/federation/peerings", map[string]any{"ttl_seconds": 600})
 	accepter.Want(t, 201, "POST", "/v1/federation/peerings", map[string]any{"token": invited.Str("token"), "expect_fingerprint": invited.Str("peering.fingerprints.ours")})
 	w.there = harness.NewTenant(t, accepter, nil)
-	accepter.Want(t, 200, "PUT", "/v1/federation/peerings/"+invited.Str("peering.peering_id")+"/exports", map[string]any{"exports": []any{map[string]any{
+	accepter.PutOpenExports(t, 200, invited.Str("peering.peering_id"), []any{map[string]any{
 		"tenant_id": w.ID, "local_tenant_id": w.there.ID, "scopes": []string{"runs:create", "runs:read", "runs:cancel", "events:read", "events:ingest", "models:invoke"},
-	}}})
+	}})
 	w.Want(t, 201, "PUT", "/v1/federation/routes/rte_globex", map[string]any{"route": map[string]any{
 		"match": map[string]any{"agent_id": w.there.Agent}, "targets": []any{map[string]any{"organization": "globex"}},
 	}})

@@ -97,12 +97,12 @@ func TestAttacks_Listener(t *testing.T) {
 	initech := harness.NewOrganization(t, suite.Binary(t), &starter, "initech")
 	initech.AddNode(t, "stk_initech_1")
 	second := invite(t, g, initech.Admin(t, 0))
-	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+second+"/exports", map[string]any{"exports": []any{
+	c.globex.Admin(t, 0).PutOpenExports(t, 200, second, []any{
 		map[string]any{"tenant_id": "tnt_initech", "local_tenant_id": c.there.ID, "scopes": allScopes},
-	}})
-	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+c.peering+"/exports", map[string]any{"exports": []any{
+	})
+	c.globex.Admin(t, 0).PutOpenExports(t, 200, c.peering, []any{
 		map[string]any{"tenant_id": c.here.ID, "local_tenant_id": c.there.ID, "scopes": allScopes, "agents": []string{c.there.Agent}, "max_data_classification": "internal"},
-	}})
+	})
 
 	f := forge(t, c.acme, c.globex)
 	f.tenant, f.origin, f.agent = c.there.ID, c.here.ID, c.there.Agent

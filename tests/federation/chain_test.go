@@ -78,10 +78,7 @@ func (b *border) put(t *testing.T, g export) {
 	if b.grants[g.TenantID] = g; g.Scopes == nil {
 		delete(b.grants, g.TenantID)
 	}
-	body := struct {
-		Exports []export `json:"exports"`
-	}{slices.AppendSeq([]export{}, maps.Values(b.grants))}
-	b.to.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+b.peering+"/exports", body)
+	b.to.Admin(t, 0).PutOpenExports(t, 200, b.peering, slices.AppendSeq([]export{}, maps.Values(b.grants)))
 }
 
 // route sends the runs of an agent across the border.

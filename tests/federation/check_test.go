@@ -232,7 +232,8 @@ func agreementFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 	return []seededFault{
 		{
 			"grant without tools:invoke", acme, "globex",
-			globex.runs("peerings", "exports", "acme", "--tenant", ours+"="+theirs, "--scopes", "runs:create,runs:read", "--max-runs", "7"),
+			globex.runs("peerings", "exports", "acme", "--tenant", ours+"="+theirs, "--scopes", "runs:create,runs:read",
+				"--agents", "*", "--max-runs", "7"),
 			"grants", "lacks the scope tools:invoke", "at globex: agentos grants put acme/",
 			func(t *testing.T, remedy string) {
 				globex.applies(globex.AdminKey(t))(t, remedy)

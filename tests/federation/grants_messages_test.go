@@ -18,5 +18,5 @@ func TestGrants_Messages(t *testing.T) {
 	const ended = "of " + pricedAgent + " can't be used"
 	lacks(t, put("acme/"+m.buyer.ID, "--max-runs", "5"), ended)
 	mentions(t, put("acme/"+m.buyer.ID, "--agents", "agt_other"), "warning: the offer ofr_", ended)
-	mentions(t, put("acme/tnt_other", "--tenant", "tnt_demo"), "may run all agents")
+	mentions(t, put("acme/tnt_other", "--tenant", "tnt_demo", "--agents", "*"), "may run all agents")
 }

@@ -19,9 +19,9 @@ func TestGrants_SharedTenant(t *testing.T) {
 	grant := func(tenant *harness.Tenant, scopes ...string) any {
 		return map[string]any{"tenant_id": tenant.ID, "local_tenant_id": c.there.ID, "scopes": scopes}
 	}
-	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+c.peering+"/exports", map[string]any{"exports": []any{
+	c.globex.Admin(t, 0).PutOpenExports(t, 200, c.peering, []any{
 		grant(few, "runs:create", "runs:read"), grant(c.here, allScopes...),
-	}})
+	})
 
 	t.Run("runs with tools", func(t *testing.T) {
 		c.awaitRoute(t)

@@ -220,9 +220,9 @@ func TestAttacks_HostileExecutor(t *testing.T) {
 func TestAttacks_Ingest(t *testing.T) {
 	t.Parallel()
 	c := pairUp(t, 1)
-	c.acme.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+c.peering+"/exports", map[string]any{"exports": []any{
+	c.acme.Admin(t, 0).PutOpenExports(t, 200, c.peering, []any{
 		map[string]any{"tenant_id": c.there.ID, "local_tenant_id": c.here.ID, "scopes": []string{"events:ingest", "runs:create"}},
-	}})
+	})
 	f := forge(t, c.globex, c.acme)
 	f.tenant, f.origin, f.agent = c.here.ID, c.there.ID, c.here.Agent
 	local := c.here.Create(t, "/wait 60s", nil)

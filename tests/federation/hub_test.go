@@ -109,7 +109,7 @@ func (s *hubSeller) sell(t *testing.T, agentID string, price float64) {
 // export replaces the hub's grants.
 func (s *hubSeller) export(t *testing.T, grants ...exportedGrant) harness.Answer {
 	t.Helper()
-	return succeed(t, s.tenant.Root, "PUT", "/v1/federation/peerings/hub/exports", map[string][]exportedGrant{"exports": grants})
+	return s.tenant.Root.PutOpenExports(t, 200, "hub", grants)
 }
 
 // grantFor returns a grant that discloses agents. Without names, it is for all agents.

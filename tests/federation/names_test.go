@@ -59,7 +59,8 @@ func TestNamesakes(t *testing.T) {
 		invite(t, admin, host)
 		there := harness.NewTenant(t, host, nil)
 		there.Want(t, 201, "PUT", "/v1/agents/agt_shared", harness.JSON(`{"agent":{"name":"s","version":%q,"model_ref":"tier:fast"}}`, name))
-		operate(t, orgs[name].Nodes[0], host.Key, 0, "peerings", "exports", "acme", "--tenant", here.ID+"="+there.ID)
+		operate(t, orgs[name].Nodes[0], host.Key, 0, "peerings", "exports", "acme", "--tenant", here.ID+"="+there.ID,
+			"--agents", "agt_shared", "--scopes", "runs:create,runs:read,agents:read")
 	}
 
 	operate(t, node, here.Key, 0, "routes", "put", "rte_a", "--agent", "agt_shared", "--to", "initech/agentos-0")

@@ -35,10 +35,12 @@ func offerGrantChanges(t *testing.T, m *market) {
 	mentions(t, m.sell(t, true, "peerings", "get", "acme"), "of agt_x: only results", "for other agents: tool calls and results")
 	_, narrow := m.grants(t)
 	exports := []string{"peerings", "exports", "acme", "--tenant", m.buyer.ID + "=" + m.seller.ID}
-	mentions(t, m.sell(t, false, append(exports, "--agents", "agt_x,agt_y")...), "a grant used by an offer", "memory:write")
-	for _, setting := range [][]string{{"--budget", "500/month"}, {"--max-run-cost", "2"}, {"--journal", "withheld"}} {
+	mentions(t, m.sell(t, false, append(exports, "--scopes", "runs:create,memory:write")...), "a grant used by an offer", "memory:write")
+	mentions(t, m.sell(t, false, append(exports, "--agents", "*")...), "all agents")
+	m.sell(t, true, append(exports, "--budget", "500/month")...)
+	for _, setting := range [][]string{{"--max-run-cost", "2"}, {"--journal", "withheld"}} {
 		refusal := m.sell(t, false, append(exports, setting...)...)
-		mentions(t, refusal, "all agents")
+		mentions(t, refusal, "runs without budget=500/month")
 		mentions(t, m.followAdvice(t, refusal), "it is now for agents [", "budget=500/month")
 	}
 	all, own := m.grants(t)

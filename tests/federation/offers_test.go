@@ -106,7 +106,7 @@ func (m *market) grants(t *testing.T) (all []exportedGrant, own *exportedGrant) 
 
 func (m *market) export(t *testing.T, status int, grants []exportedGrant) harness.Answer {
 	t.Helper()
-	return m.seller.Root.Want(t, status, "PUT", "/v1/federation/peerings/"+m.peering+"/exports", map[string][]exportedGrant{"exports": grants})
+	return m.seller.Root.PutOpenExports(t, status, m.peering, grants)
 }
 
 // TestOffers uses offers as sellers and buyers do. The subtests share one peering, so they run in turn.

@@ -94,7 +94,7 @@ func (c *couple) grant(t *testing.T, more map[string]any) {
 	for k, v := range more {
 		g[k] = v
 	}
-	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+c.peering+"/exports", map[string]any{"exports": []any{g}})
+	c.globex.Admin(t, 0).PutOpenExports(t, 200, c.peering, []any{g})
 }
 
 // lead creates the route of the tenant here to globex. more holds additional members of the route.

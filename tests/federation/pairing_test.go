@@ -165,7 +165,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 		t.Errorf("something is granted that nobody gave: %v", grants)
 	}
 
-	acme.agentos(0, "peerings", "exports", peeringID, "--tenant", "tnt_demo")
+	acme.agentos(0, "peerings", "exports", peeringID, "--tenant", "tnt_demo", "--agents", "agt_sample_echo_v1")
 	globex.agentos(0, "peerings", "exports", peeringID, "--tenant", "tnt_sales=tnt_demo", "--agents", "agt_sample_echo_v1", "--max-runs", "5", "--max-class", "internal")
 	acme.agentos(2, "peerings", "exports", peeringID, "--tenant", "tnt_demo", "--scopes", "tenants:admin")
 	acme.agentos(0, "peerings", "suspend", peeringID)

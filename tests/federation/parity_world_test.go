@@ -90,8 +90,7 @@ func (w *parityWorld) pair(t *testing.T) {
 	invite(t, w.initech.Admin(t, 0), w.globex.Admin(t, 0))
 
 	grant := exportedGrant{TenantID: w.granted.tenantID, LocalTenantID: w.seller.ID, Scopes: allScopes}
-	w.seller.Root.Want(t, 200, "PUT", "/v1/federation/peerings/"+peeringID+"/exports",
-		map[string][]exportedGrant{"exports": {grant}})
+	w.seller.Root.PutOpenExports(t, 200, peeringID, []exportedGrant{grant})
 }
 
 // publish defines an agent at the seller, with these members as JSON, and opens every path to it.

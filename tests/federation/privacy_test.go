@@ -31,7 +31,7 @@ func TestPrivacy(t *testing.T) {
 		next := *c
 		next.here, next.there = harness.NewTenant(t, c.here.Root, nil), harness.NewTenant(t, c.there.Root, nil)
 		next.lead(t, nil)
-		grants = append(grants, fmt.Sprintf(`{"tenant_id":%q,"local_tenant_id":%q,"scopes":["agents:read","%s"]}`,
+		grants = append(grants, fmt.Sprintf(`{"tenant_id":%q,"local_tenant_id":%q,"agents":["*"],"journal":"full","scopes":["agents:read","%s"]}`,
 			next.here.ID, next.there.ID, strings.Join(scopes, `","`)))
 		return &next
 	}
@@ -153,7 +153,8 @@ func partnerMemory(t *testing.T, c *couple) {
 	second := *c
 	second.here = harness.NewTenant(t, c.here.Root, nil)
 	out := command(t, c.globex.Nodes[0], c.globex.AdminKey(t), "peerings", "exports", c.peering,
-		"--tenant", c.here.ID+"="+c.there.ID, "--tenant", second.here.ID+"="+c.there.ID)
+		"--tenant", c.here.ID+"="+c.there.ID, "--tenant", second.here.ID+"="+c.there.ID,
+		"--agents", "*", "--journal", "full", "--scopes", strings.Join(allScopes, ","))
 	wantAll(t, out, "their visibility tool calls and results, intermediate answers, models and costs", "memory_owner: partner",
 		fmt.Sprintf("warning: acme/%s, acme/%s share the memory of %s", c.here.ID, second.here.ID, c.there.ID))
 	second.lead(t, nil)

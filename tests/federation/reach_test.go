@@ -64,7 +64,7 @@ func (c *tenantSite) accept(t *testing.T, inviter *tenantSite, args ...string) (
 	for _, pair := range [][2]*tenantSite{{c, inviter}, {inviter, c}} {
 		from, to := pair[0], pair[1]
 		to.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+peeringID+"/exports", harness.JSON(
-			`{"exports":[{"tenant_id":%q,"local_tenant_id":%q,"scopes":["%s"]}]}`,
+			`{"exports":[{"tenant_id":%q,"local_tenant_id":%q,"agents":["*"],"journal":"full","scopes":["%s"]}]}`,
 			from.tenant.ID, to.tenant.ID, strings.Join(allScopes, `","`)))
 		from.tenant.Want(t, 201, "PUT", "/v1/federation/routes/rte_"+to.Organization, harness.JSON(
 			`{"route":{"match":{"agent_id":%q},"targets":[{"organization":%q}]}}`, to.tenant.Agent, to.Organization))

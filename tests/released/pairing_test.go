@@ -28,9 +28,9 @@ func forward(t *testing.T, from, to *harness.Cluster) {
 	peering := "/v1/federation/peerings/" + invited.Str("peering.peering_id")
 
 	here, there := harness.NewTenant(t, inviter, nil), harness.NewTenant(t, accepter, nil)
-	accepter.Want(t, 200, "PUT", peering+"/exports", map[string]any{"exports": []any{map[string]any{
+	accepter.PutOpenExports(t, 200, invited.Str("peering.peering_id"), []any{map[string]any{
 		"tenant_id": here.ID, "local_tenant_id": there.ID, "scopes": []string{"runs:create", "runs:read", "runs:cancel", "events:read", "tools:invoke", "models:invoke", "memory:write"},
-	}}})
+	}})
 	here.Want(t, 201, "PUT", "/v1/federation/routes/rte_there", map[string]any{"route": map[string]any{
 		"match": map[string]any{"agent_id": there.Agent}, "targets": []any{map[string]any{"organization": to.Organization}},
 	}})

@@ -101,7 +101,7 @@ type Inbound struct {
 	MayApprove bool `json:"may_approve,omitempty"`
 	// Tooling is set if the request has lists of tools.
 	Tooling *inboundTooling `json:"tooling,omitempty"`
-	// PrivateMemory says that the run has an offer, and shares only the namespaces that this names.
+	// PrivateMemory says that the run shares only the namespaces that its offer names, or none without one.
 	// It is set before Accept is called.
 	PrivateMemory bool `json:"-"`
 	// PseudonymKey is set before Accept is called, if suppliers must not learn who the origin is.

@@ -3725,14 +3725,18 @@ components:
       type: object
       description: >-
         What the other organisation is to be let do for one of its tenants, as one of ours. A tenant of theirs is named once.
-      required: [tenant_id, local_tenant_id, scopes]
+        If `scopes`, `agents` or `journal` is omitted, a stored grant keeps its value.
+      required: [tenant_id, local_tenant_id]
       properties:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         local_tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         scopes:
           type: array
+          nullable: true
           maxItems: 64
-          description: Those that administer, or define what others use, can't be given.
+          description: >-
+            Those that administer, or define what others use, can't be given. A new grant gets `runs:create`, `runs:read`,
+            `runs:cancel` and `tools:invoke` by default.
           items:
             type: string
             enum:
@@ -3755,14 +3759,14 @@ components:
           type: array
           nullable: true
           maxItems: 1000
-          description: The agents that may be run; left out it sets no bound, empty it allows none.
-          items: {$ref: "../common.yaml#/components/schemas/Name"}
+          description: >-
+            The agents that may be run: `["*"]` allows all, and an empty list none. A new grant with `runs:create` must name them.
+          items: {type: string, minLength: 1, maxLength: 128, pattern: '^([A-Za-z0-9._-]+|\*)$'}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         journal:
           type: string
           enum: [full, withheld]
-          default: full
-          description: With `withheld`, the caller gets the result of its runs, but not the host's tool calls, intermediate answers, models or costs.
+          description: With `withheld`, which is the default of a new grant, the caller gets the result of its runs, but not the host's tool calls, intermediate answers, models or costs.
     Peering:
       type: object
       required: [peering_id, organization, trust_domain, state, fingerprints, exports, imports, addresses, gossip, created_at, updated_at]

@@ -65,7 +65,7 @@ func TestCost(t *testing.T) {
 // measureRuns returns the cost of local and of forwarded runs in each of two organisations.
 func measureRuns(t *testing.T) (local, forwarded []storeCost) {
 	grant := &client.Grant{
-		TenantID: busyTenantID, LocalTenantID: busyTenantID,
+		TenantID: busyTenantID, LocalTenantID: busyTenantID, Agents: []string{"*"}, Journal: "full",
 		Scopes: []string{"runs:create", "runs:read", "agents:read", "tools:invoke", "models:invoke"},
 	}
 	equip := newStep(func(w *world) { w.addTool("tool.echo", nil) }, "give the agents a tool")

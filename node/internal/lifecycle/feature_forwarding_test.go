@@ -39,19 +39,15 @@ func peeringOf(org int) string { return "prg_" + orgNames[org] }
 
 func drawGrant(d *draw) *client.Grant {
 	g := &client.Grant{
-		TenantID: busyTenantID, LocalTenantID: busyTenantID,
+		TenantID: busyTenantID, LocalTenantID: busyTenantID, Agents: []string{"*"}, Journal: journalOf(d.plan),
 		Scopes:                []string{"runs:create", "runs:read", "runs:cancel", "agents:read", "tools:invoke", "models:invoke"},
 		MaxDataClassification: habit(d, "class of grants", "internal", "internal", "confidential", "restricted"),
-	}
-	if d.has("withheld") {
-		g.Journal = journalOf(d.plan)
 	}
 	if most := habit[int64](d, "limit of grants", 0, 0, 1, 1, 3); most > 0 {
 		g.Quotas = &client.GrantQuotas{MaxConcurrentRuns: &most}
 	}
-	if d.chance(60) {
-		g.Scopes = append(g.Scopes, "memory:read", "memory:write")
-	}
+	both := []string{"memory:read", "memory:write"}
+	g.Scopes = append(g.Scopes, oneOf(d, both, both, nil, both[1:], both[1:])...)
 	drawBudget(d, g)
 	return g
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Runs keep values in their user's memory. Users of different organisations are different users,
-// and a grant without the memory scopes denies the tools.
+// and a grant with only one memory scope denies the other tool.
 var _ = register(feature{
 	name:     "memory",
 	counters: []string{"values read from memory"},
@@ -49,7 +49,12 @@ func checkMemory(w *world, r *modelRun, e *journalEvent) {
 			continue
 		}
 		if !stateOf[grants](w)[o.index].ever(r.root().created, e.tick, func(g *client.Grant) bool {
-			return g != nil && slices.Contains(g.Scopes, "memory:read")
+			if g == nil {
+				return false
+			}
+			scope := map[string]string{"tool.kv.get": "memory:read", "tool.kv.put": "memory:write"}[p.ToolID]
+			private := !slices.Contains(g.Scopes, "memory:write") // it has no memory scope
+			return private || slices.Contains(g.Scopes, scope)
 		}) {
 			w.violate("a grant's scopes bind all that works under it", "%v used %s beyond the grant of %s", r, p.ToolID, o.name)
 		}

@@ -19,6 +19,7 @@ func TestValues_Deleted(t *testing.T) {
 	avoidRaceDetectorCrash(t)
 	grant := &client.Grant{
 		TenantID: busyTenantID, LocalTenantID: busyTenantID, Scopes: []string{"runs:create", "runs:read", "models:invoke"},
+		Agents: []string{"*"}, Journal: "full",
 	}
 	pair := newStep(func(w *world) { w.pair([]*client.Grant{nil, grant}, 0) }, "pair the organisations")
 	w := newWorld(&plan{regions: []string{"us", "us"}, nodes: 1, unkeyed: true, setup: []step{pair}})

@@ -163,7 +163,7 @@ func TestConsole_Pictures(t *testing.T) {
 		{"demo-cluster", "/console/cluster", false},
 		{"demo-partner", "/console/partners/globex", false},
 	})
-	operator.has("#sold", "all agents", "memory:write")
+	operator.has("#sold", "all agents", "agents:read")
 	operator.has("#bought", "all agents", "Translator")
 }
 

@@ -22,11 +22,13 @@ const (
 	peeringRevoked   = "revoked"
 )
 
-// GrantScopes returns the scopes of a grant that nobody has chosen otherwise: those needed to run agents for another organisation and to
-// follow the runs.
-func GrantScopes() []string {
-	return []string{
-		"runs:create", "runs:read", "runs:cancel", "runs:forward", "agents:read", "tools:invoke", "memory:read", "memory:write", "models:invoke", "events:read", "events:ingest", "peers:read",
+// demoGrant returns what the organisations of a demo allow each other. Users add agents on either side,
+// list them from the other, and follow their work there. The grant shares no memory.
+func demoGrant() client.Grant {
+	return client.Grant{
+		TenantID: node.DefaultTenantID, LocalTenantID: node.DefaultTenantID,
+		Agents: []string{"*"}, Journal: "full",
+		Scopes: []string{"runs:create", "runs:read", "runs:cancel", "agents:read", "tools:invoke"},
 	}
 }
 
@@ -263,8 +265,7 @@ func (w *pairing) grant(ctx context.Context, c *client.Client, from, to planOrg)
 		w.p.step("%s has no grants for %s (unchanged)", from.Organization, to.Organization)
 		return nil
 	}
-	grants := []client.Grant{{TenantID: node.DefaultTenantID, LocalTenantID: node.DefaultTenantID, Scopes: GrantScopes()}}
-	if _, err := c.PutExports(ctx, w.id, grants); err != nil {
+	if _, err := c.PutExports(ctx, w.id, []client.Grant{demoGrant()}); err != nil {
 		return fmt.Errorf("failed to create grants in organisation %s: %w", from.Organization, err)
 	}
 	w.p.step("%s allows %s to act as %s", from.Organization, to.Organization, node.DefaultTenantID)

@@ -69,7 +69,8 @@ func (s *smoke) peering(ctx context.Context, other planOrg) (string, error) {
 	demo := func(g client.Grant) bool { return g.TenantID == node.DefaultTenantID }
 	if !slices.ContainsFunc(there.Exports, demo) { // this makes the next test fail
 		s.checks.remedy(s.f.command(
-			"grants put " + there.ID + "/" + node.DefaultTenantID + " --tenant " + node.DefaultTenantID + " --org " + other.Organization))
+			"grants put " + there.ID + "/" + node.DefaultTenantID + " --tenant " + node.DefaultTenantID +
+				" --agents '*' --scopes " + strings.Join(demoGrant().Scopes, ",") + " --journal full --org " + other.Organization))
 	}
 	return here.ID + " is active on both sides, and the fingerprints match", nil
 }

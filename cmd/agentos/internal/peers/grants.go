@@ -145,6 +145,17 @@ func runnableAgents(g *client.Grant) string {
 	return cmp.Or(strings.Join(g.Agents, ", "), "all agents")
 }
 
+// wideTerms names the settings that grantTerms omits, if they allow more than a new grant's.
+func wideTerms(g *client.Grant) (terms string) {
+	if g.Agents == nil {
+		terms += " agents=*"
+	}
+	if g.Journal != "withheld" {
+		terms += " journal=full"
+	}
+	return terms
+}
+
 func grantsListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the grants of all peers", Example: "  agentos grants list", Args: cli.NoArgs,
@@ -163,7 +174,7 @@ func grantsListCommand(a *cli.App) *cobra.Command {
 			return a.PrintResult(map[string][]peerGrant{"grants": grants}, func(t *cli.Table) {
 				t.Layout = cli.Layout{Below: []string{"access"}}
 				for _, g := range grants {
-					t.Row(g.name(), g.LocalTenantID, grantTerms(&g.Grant))
+					t.Row(g.name(), g.LocalTenantID, grantTerms(&g.Grant)+wideTerms(&g.Grant))
 				}
 			}, "grant", "acts as", "access")
 		}),
@@ -175,7 +186,8 @@ func grantsPutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put ORGANISATION/TENANT", Short: "Create a grant, or change the settings that you name",
 		Long: `Create a grant, or change the settings that you name. Other grants stay as they are. A new grant needs
---tenant: the tenant of yours that theirs acts as.`,
+--agents, and --tenant: the tenant of yours that theirs acts as. The peer gets the results of those agents, but neither
+their tool calls nor your tenant's memory.`,
 		Example: "  agentos grants put globex/tnt_sales --tenant tnt_partner --agents agt_quote --max-runs 5\n" +
 			"  agentos grants put globex/tnt_sales --budget 500/month",
 	}

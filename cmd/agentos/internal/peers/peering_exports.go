@@ -12,7 +12,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
-	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
 // grantFlags are the flags that describe the grants of one command.
@@ -31,12 +30,14 @@ var grantSettings = []string{"scopes", "agents", "max-runs", "budget", "lower-ca
 
 // addSettings adds the flags of grantSettings.
 func (f *grantFlags) addSettings(flags *pflag.FlagSet) {
-	flags.StringSliceVar(&f.scopes, "scopes", fleet.GrantScopes(), "scopes to grant")
-	flags.StringSliceVar(&f.agents, "agents", nil, "agents that they may run; all when left out")
+	flags.StringSliceVar(&f.scopes, "scopes", nil,
+		"scopes to grant; a new grant gets runs:create, runs:read, runs:cancel and tools:invoke")
+	flags.StringSliceVar(&f.agents, "agents", nil, "agents that they may run, or '*' for all; required for a new grant")
 	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs; only the tenant's own limit when left out")
 	f.cost.add(flags)
 	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification to accept: public, internal, confidential or restricted")
-	flags.StringVar(&f.journal, "journal", "", "what they see of their runs: full (when left out) includes tool calls, models and costs; withheld only the results")
+	flags.StringVar(&f.journal, "journal", "",
+		"what they see of their runs: withheld (in a new grant) only the results; full also tool calls, models and costs")
 }
 
 func peeringExportsCommand(a *cli.App) *cobra.Command {
@@ -45,12 +46,13 @@ func peeringExportsCommand(a *cli.App) *cobra.Command {
 		Use:   "exports PEERING",
 		Short: "Set several grants at once; see also agentos grants",
 		Long: `Set the grants of the other organisation. Each --tenant THEIRS=OURS lets one of their tenants act as one
-of yours, within --scopes and the other flags. One name is enough if both tenants have the same id. To set grants with
+of yours, within --agents and the other flags. One name is enough if both tenants have the same id. To set grants with
 different settings at once, use --file with {"exports": [grant, …]}.
 
-Without --add or --remove, the command replaces all existing grants and lists them. It refuses a replacement that would
-widen a grant with offers. With --add, an existing grant changes only in the settings that you name.`,
-		Example: "  agentos peerings exports globex --add --tenant tnt_demo\n" +
+Without --add or --remove, the command replaces all existing grants and lists them. A replaced grant keeps its
+agents, scopes and journal unless you name them. The command refuses a replacement that would widen a grant with offers.
+With --add, an existing grant changes only in the settings that you name.`,
+		Example: "  agentos peerings exports globex --add --tenant tnt_demo --agents agt_quote_v1\n" +
 			"  agentos peerings exports globex --add --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
 			"  agentos peerings exports globex --add --tenant tnt_sales=tnt_partner --budget 500/month\n" +
 			"  agentos peerings exports globex --none",
@@ -136,7 +138,10 @@ func readGrants(a *cli.App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, 
 		if theirs == "" || ours == "" {
 			return nil, cli.UsageError("invalid --tenant %q: must be THEIRS=OURS (the peer's tenant id and the local tenant id)", pair)
 		}
-		g := client.Grant{TenantID: theirs, LocalTenantID: ours, Scopes: f.scopes, MaxDataClassification: f.maxClass, Journal: f.journal}
+		g := client.Grant{TenantID: theirs, LocalTenantID: ours, MaxDataClassification: f.maxClass, Journal: f.journal}
+		if flags.Changed("scopes") {
+			g.Scopes = append([]string{}, f.scopes...)
+		}
 		if flags.Changed("agents") {
 			g.Agents = append([]string{}, f.agents...)
 		}

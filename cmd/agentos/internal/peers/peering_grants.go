@@ -93,12 +93,29 @@ func (ch grantChange) merge(before []client.Grant) []client.Grant {
 	return after
 }
 
-// widening describes what g allows beyond old in agents and scopes, or returns "".
+// liftedLimits returns the limits of old that g lacks, named like the flags that set them.
+func liftedLimits(old, g *client.Grant) []string {
+	kept := grantLimits(g)
+	return slices.DeleteFunc(grantLimits(old), func(limit string) bool {
+		flag, _, _ := strings.Cut(limit, "=")
+		return slices.ContainsFunc(kept, func(other string) bool { return strings.HasPrefix(other, flag+"=") })
+	})
+}
+
+// widening describes what g allows beyond old, or returns "". Only a grant that names both its agents
+// and its scopes is taken as complete, and may lift limits.
 func widening(old, g *client.Grant) string {
 	var gains []string
-	if old.Agents != nil && g.Agents == nil {
+	if old.Agents != nil && slices.Contains(g.Agents, "*") {
 		gains = append(gains, "all agents of "+g.LocalTenantID)
 	}
+
+	omitsAgents := g.Agents == nil && old.Agents != nil
+	partial := g.Scopes == nil || omitsAgents
+	if lifted := liftedLimits(old, g); partial && len(lifted) > 0 {
+		gains = append(gains, "runs without "+strings.Join(lifted, ", "))
+	}
+
 	added := slices.DeleteFunc(slices.Clone(g.Scopes), func(s string) bool { return slices.Contains(old.Scopes, s) })
 	if len(added) > 0 {
 		gains = append(gains, "the scopes "+strings.Join(added, ","))
@@ -246,6 +263,9 @@ func sayLostGrants(a *cli.App, before, after []client.Grant, ch grantChange) {
 		} else {
 			now = fmt.Sprintf("; it is now for %s, with %s journal=%s",
 				grantedAgents(&after[i]), grantTerms(&after[i]), cmp.Or(after[i].Journal, "full"))
+			if lifted := liftedLimits(&g, &after[i]); len(lifted) > 0 {
+				now += ", and no longer has " + strings.Join(lifted, ", ")
+			}
 		}
 		a.Say("%s the grant %s=%s for %s", verb, cli.Escape(g.TenantID), cli.Escape(g.LocalTenantID), cli.Escape(grantedAgents(&g)+now))
 	}
