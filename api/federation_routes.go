@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"time"
@@ -15,26 +17,51 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func routes(c *call) resource[placement.Route, placement.Route] {
+func routes(c *call) resource[placement.Definition, shownRoute] {
 	o := c.s.o.Routes
 	namesLimit := false // the body of a put has a limit on the data class
 
-	return resource[placement.Route, placement.Route]{
-		noun: "route", plural: "routes", param: "route_id", get: o.Get, put: o.Put, delete: o.Delete,
-		updated: func(v *placement.Route) time.Time { return v.UpdatedAt },
-		owner:   func(r *placement.Route) (id, tenantID *string) { return &r.ID, &r.TenantID },
-		notices: c.routeWarnings, plan: c.routePlanner(),
-		check: func(r *placement.Route) error {
-			namesLimit = r.LimitsClass()
-			return c.checkRedaction(r)
+	return resource[placement.Definition, shownRoute]{
+		noun: "route", plural: "routes", param: "route_id", get: c.getRoute, delete: o.Delete,
+		put: func(ctx context.Context, by tenancy.Actor, d placement.Definition) (*shownRoute, bool, uint64, error) {
+			stored, created, index, err := o.Put(ctx, by, d)
+			return showRoute(stored), created, index, err
 		},
-		consequences: func(before, after *placement.Route) []string {
+		updated: func(v *shownRoute) time.Time { return v.UpdatedAt },
+		owner:   func(d *placement.Definition) (id, tenantID *string) { return &d.ID, &d.TenantID },
+		notices: func(v *shownRoute) []string { return c.routeWarnings(v.stored) },
+		plan:    c.routePlanner(),
+		check: func(d *placement.Definition) error {
+			namesLimit = d.LimitsClass()
+			return c.checkRedaction(d)
+		},
+		consequences: func(was, is *shownRoute) []string {
+			before := cmp.Or(was, &shownRoute{}).stored
 			if namesLimit {
-				return c.routeImpact(before, after)
+				return c.routeImpact(before, is.stored)
 			}
-			return append(placement.InheritanceWarnings(before, after), c.routeImpact(before, after)...)
+			return append(placement.InheritanceWarnings(before, is.stored), c.routeImpact(before, is.stored)...)
 		},
 	}
+}
+
+// shownRoute is a route as responses have it, with the stored form that warnings are about.
+type shownRoute struct {
+	placement.Definition
+	stored *placement.Route
+}
+
+// showRoute returns nil for nil.
+func showRoute(stored *placement.Route) *shownRoute {
+	if stored == nil {
+		return nil
+	}
+	return &shownRoute{Definition: *stored.Definition(), stored: stored}
+}
+
+func (c *call) getRoute(ctx context.Context, read storage.Read, tenantID, routeID string) (*shownRoute, uint64, error) {
+	stored, index, err := c.s.o.Routes.Get(ctx, read, tenantID, routeID)
+	return showRoute(stored), index, err
 }
 
 // listRoutes responds with one page of the tenant's routes, and the warnings about their protection and offers.
@@ -50,17 +77,19 @@ func (c *call) listRoutes() error {
 	}
 
 	listed := make([]*placement.Route, len(page))
+	shown := make([]*placement.Definition, len(page))
 	for i := range page {
 		listed[i] = &page[i]
+		shown[i] = page[i].Definition()
 	}
 
 	found := append(c.protectionWarnings(listed...), c.targetHealthWarnings(listed...)...)
-	members := append([]member{listOf("routes", page), cursorOf(next)}, c.warningFields(found)...)
+	members := append([]member{listOf("routes", shown), cursorOf(next)}, c.warningFields(found)...)
 	return c.result(index, nil, http.StatusOK, members...)
 }
 
 // checkRedaction refuses a route that redacts with a ruleset that doesn't exist.
-func (c *call) checkRedaction(r *placement.Route) error {
+func (c *call) checkRedaction(r *placement.Definition) error {
 	check := func(field string, policyID *string) error {
 		if policyID == nil || *policyID == "" || c.planned.hasRuleset(*policyID) {
 			return nil
@@ -71,7 +100,7 @@ func (c *call) checkRedaction(r *placement.Route) error {
 		}
 		return err
 	}
-	err := check("route.redact", &r.Redact)
+	err := check("route.redact", r.Redact)
 	for i := 0; i < min(len(r.Targets), placement.MaxTargets) && err == nil; i++ {
 		err = check(fmt.Sprintf("route.targets[%d].redact", i), r.Targets[i].Redact)
 	}

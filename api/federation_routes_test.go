@@ -207,9 +207,9 @@ func TestAgents_hosted(t *testing.T) {
 		w.must(err)
 	}
 	for _, id := range []string{"agt_a", "agt_ab", "agt_zz"} {
-		_, _, _, err := w.routes.Put(t.Context(), actor("tnt_a"), placement.Route{
+		_, _, _, err := w.routes.Put(t.Context(), actor("tnt_a"), placement.Definition{Route: placement.Route{
 			ID: "rte_" + id, Match: placement.Match{AgentID: id, Labels: map[string]string{"team": "red"}, ModelTier: "premium"}, Targets: []placement.Target{{StackID: "stk_g"}},
-		})
+		}})
 		w.must(err)
 	}
 	type listed struct {

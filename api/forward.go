@@ -108,6 +108,8 @@ func (c *call) forwardRun() error {
 	if err != nil {
 		return withinRun(err)
 	}
+
+	c.ignoreWithheldTools("forward.run_request.input.tools", &create, made.ID, index)
 	return c.result(index, nil, c.replayed(replayed), member{"forwarded", forward.Forwarded{
 		TenantID: made.TenantID, RunID: made.ID, EventsURL: forward.EventsPath(made.ID), RemoteStackID: made.Placement.StackID,
 		RemoteRunID: made.ID, RemoteEventsURL: forward.EventsPath(made.ID), Status: made.Status,

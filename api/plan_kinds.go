@@ -107,20 +107,23 @@ func (c *call) rulesetPlanner() *planner[sentRuleset, policy.Stored] {
 	}
 }
 
-func (c *call) routePlanner() *planner[placement.Route, placement.Route] {
+func (c *call) routePlanner() *planner[placement.Definition, shownRoute] {
 	routes := c.s.o.Routes
-	return &planner[placement.Route, placement.Route]{
+	return &planner[placement.Definition, shownRoute]{
 		manage:    routes.Manage,
-		set:       func(r *placement.Route) string { return r.ManagedBy },
-		managedBy: func(r *placement.Route) *string { return &r.ManagedBy },
-		compare: func(r placement.Route) (before, after *placement.Route, err error) {
-			if err = routes.Check(c.ctx(), c.actor(), &r); err == nil {
-				before, err = storedOrNil(c, r.ID, routes.Get)
+		set:       func(d *placement.Definition) string { return d.ManagedBy },
+		managedBy: func(v *shownRoute) *string { return &v.ManagedBy },
+		compare: func(d placement.Definition) (before, after *shownRoute, err error) {
+			route, err := routes.Check(c.ctx(), c.actor(), d)
+			if err != nil {
+				return nil, nil, err
 			}
-			if slices.ContainsFunc(r.Targets, func(t placement.Target) bool { return t.Local }) && c.agentMissing(r.Match.AgentID) {
-				c.bodyWarnings = append(c.bodyWarnings, "Agent "+r.Match.AgentID+" not found; the local target can't take its runs.")
+
+			if slices.ContainsFunc(d.Targets, func(t placement.Target) bool { return t.Local }) && c.agentMissing(d.Match.AgentID) {
+				c.bodyWarnings = append(c.bodyWarnings, "Agent "+d.Match.AgentID+" not found; the local target can't take its runs.")
 			}
-			return before, &r, err
+			before, err = storedOrNil(c, d.ID, c.getRoute)
+			return before, showRoute(route), err
 		},
 	}
 }

@@ -3,8 +3,6 @@ package api
 import (
 	"slices"
 
-	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -46,11 +44,7 @@ func (c *call) protectionWarnings(routes ...*placement.Route) []string {
 
 // restorationWarnings warns if a route seems to restore values, but doesn't.
 func (c *call) restorationWarnings(route *placement.Route) []string {
-	redacts := func(t placement.Target) bool { return !t.Local && route.RedactionOf(&t) != "" }
-	switch {
-	case route.RestoreValues && !slices.ContainsFunc(route.Targets, redacts):
-		return []string{"Route " + route.ID + " has restore_values but no ruleset, so it redacts nothing."}
-	case route.RestoreValues:
+	if route.RestoreValues {
 		return nil
 	}
 
@@ -92,13 +86,4 @@ func (c *call) warningFields(texts []string) []member {
 		fields = append(fields, member{"non_redacting_rulesets", c.nonRedacting})
 	}
 	return fields
-}
-
-// unroutedToolWarnings warns of an agent tool whose calls can leave without a route.
-func (c *call) unroutedToolWarnings(t *agent.Tool) []string {
-	config := tool.AgentConfigOf(t)
-	if config.Organization == "" {
-		return nil
-	}
-	return c.s.o.Placement.UnroutedWarnings(c.ctx(), c.auth.TenantID, config.AgentID, config.Organization)
 }

@@ -99,7 +99,17 @@ func (c *call) create(agentID string, req run.Request, meta run.Meta) error {
 	if err != nil {
 		return err
 	}
+
+	c.ignoreWithheldTools("input.tools", &req, r.ID, index)
 	return c.replyCreated(r, replayed, index)
+}
+
+// ignoreWithheldTools names a request's tools among the ignored fields if its run leaves without them.
+func (c *call) ignoreWithheldTools(field string, req *run.Request, runID string, index uint64) {
+	created := storage.Read{MinIndex: index}
+	if len(req.Input.Tools) > 0 && c.s.o.RunQueries.WithholdsClientTools(c.ctx(), created, c.auth.TenantID, runID) {
+		c.ignored = append(c.ignored, field)
+	}
 }
 
 func (c *call) getRun() error {

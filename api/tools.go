@@ -97,9 +97,9 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 
 func (c *call) toolNotices(t *agent.Tool) []string {
 	if c.planned != nil {
-		return append(c.unroutedToolWarnings(t), c.s.o.Catalog.PlannedSecretNotices(c.ctx(), t)...)
+		return c.s.o.Catalog.PlannedSecretNotices(c.ctx(), t)
 	}
-	return append(c.unroutedToolWarnings(t), c.s.o.Catalog.SecretNotices(c.ctx(), c.auth.TenantID, t.ID)...)
+	return c.s.o.Catalog.SecretNotices(c.ctx(), c.auth.TenantID, t.ID)
 }
 
 // agentToolWarnings warns of a tool that stands for an agent which isn't there, here or elsewhere. It may come later.

@@ -296,7 +296,7 @@ func (w *world) furnish() {
 	w.must(err)
 	_, _, _, err = w.sets.Put(w.t.Context(), by, policy.Ruleset{ID: "pol_a"})
 	w.must(err)
-	_, _, _, err = w.routes.Put(w.t.Context(), by, placement.Route{ID: "rte_a", Match: placement.Match{AgentID: "agt_far"}, Targets: []placement.Target{{Organization: "globex"}}})
+	_, _, _, err = w.routes.Put(w.t.Context(), by, placement.Definition{Route: placement.Route{ID: "rte_a", Match: placement.Match{AgentID: "agt_far"}, Targets: []placement.Target{{Organization: "globex"}}}})
 	w.must(err)
 	_, _, _, err = w.peerings.Invite(w.t.Context(), by, pairing.InvitationRequest{PeeringID: "prg_a"})
 	w.must(err)

@@ -92,6 +92,7 @@ func (n *Node) openPeers(context.Context) error {
 	f.ledAt.Store(time.Now().UnixNano())
 	w.routes = placement.NewRoutes(placement.RoutesOptions{
 		Store: w.store, Commands: w.commands.routes, Logger: n.log.Named("routes"), IsMember: placedNodes{n}.isMember,
+		Organization: n.o.Organization,
 	})
 	n.down.close("routes", w.routes.Close)
 	f.tunnels = n.newTunnelServer()

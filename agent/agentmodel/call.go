@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -124,6 +125,11 @@ func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
 	}
 	if err := c.open(ctx, call); err != nil {
 		return nil, err
+	}
+
+	created := storage.Read{MinIndex: c.run.Index}
+	if len(c.create.Input.Tools) > 0 && s.Queries.WithholdsClientTools(ctx, created, r.Actor.Auth.TenantID, c.run.RunID) {
+		c.Ignored = append(c.Ignored, model.InputTools)
 	}
 	return c, nil
 }

@@ -274,19 +274,42 @@ type OfferUse struct {
 	MaxDataClassification string `json:"max_data_classification,omitempty"`
 	// RequireReceipts sets that field of the route; false keeps it.
 	RequireReceipts bool `json:"require_receipts,omitempty"`
-	// NoClientTools sets that field of the route; false keeps it.
+	// NoClientTools withholds the client's tools, and ClientTools sends them. Without either, the route
+	// keeps its setting, and a new route to another organisation withholds them.
 	NoClientTools bool `json:"no_client_tools,omitempty"`
-	// RestoreValues sets that field of the route; false keeps it.
-	RestoreValues bool `json:"restore_values,omitempty"`
+	ClientTools   bool `json:"-"`
+	// RestoreValues and NoRestoreValues are such a pair for restoring values, which such a route does.
+	RestoreValues   bool `json:"restore_values,omitempty"`
+	NoRestoreValues bool `json:"-"`
 	// OnFailure sets that field of the route; "" keeps it.
 	OnFailure string `json:"on_failure,omitempty"`
-	// NoFiles keeps the calling run's files from the tool. History makes its calls in one run a conversation.
+	// NoFiles and Files are such a pair for the calling run's files, which a new tool doesn't send to
+	// another organisation.
 	NoFiles bool `json:"no_files,omitempty"`
+	Files   bool `json:"-"`
+	// History makes the tool's calls in one run a conversation.
 	History bool `json:"history,omitempty"`
 	// The following refuse an offer that has changed since it was shown to a person.
 	ExpectAnnounced *Terms `json:"expect_announced,omitempty"`
 	ExpectTerms     *Terms `json:"expect_terms,omitempty"`
 	ExpectDigest    string `json:"expect_digest,omitempty"`
+}
+
+// offerUseBody is the JSON form of an OfferUse, in which each pair of fields is one member.
+type offerUseBody struct {
+	OfferUse
+	NoClientTools *bool `json:"no_client_tools,omitempty"`
+	RestoreValues *bool `json:"restore_values,omitempty"`
+	NoFiles       *bool `json:"no_files,omitempty"`
+}
+
+func (u *OfferUse) body() offerUseBody {
+	return offerUseBody{
+		OfferUse:      *u,
+		NoClientTools: sent(u.NoClientTools, u.ClientTools),
+		RestoreValues: sent(u.RestoreValues, u.NoRestoreValues),
+		NoFiles:       sent(u.NoFiles, u.Files),
+	}
 }
 
 // UsedOffer is the result of UseOffer.
@@ -299,5 +322,5 @@ type UsedOffer struct {
 // UseOffer accepts a partner's offer: it writes a route with its terms and pins its details.
 func (c *Client) UseOffer(ctx context.Context, organization, agentID string, u OfferUse) (*UsedOffer, error) {
 	return change[UsedOffer](ctx, c, http.MethodPost, "used", "/v1/federation/catalog/{organization}/{agent_id}:use",
-		map[string]OfferUse{"use": u}, organization, agentID)
+		map[string]offerUseBody{"use": u.body()}, organization, agentID)
 }

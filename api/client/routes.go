@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Route is a tenant's rule for where runs are placed. The node sets its tenant and its times.
+// Route is a tenant's rule for where runs are placed. The node sets its tenant and its times. In a
+// put, a protection with its zero value keeps the stored value or gets its default: see Explicit.
 type Route struct {
 	ID          string        `json:"route_id,omitempty"`
 	TenantID    string        `json:"tenant_id,omitempty"`
@@ -41,6 +42,62 @@ type Route struct {
 	Sticky string `json:"sticky,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
+	// Explicit names the fields whose zero value turns them off in a put. GetRoute and PutRoute set it
+	// in their results, so that a put of a changed result means what it says.
+	Explicit RouteFields `json:"-"`
+}
+
+// RouteFields selects among the fields of a Route with the same names.
+type RouteFields struct{ Redact, NoClientTools, AdoptTimeout, RestoreValues bool }
+
+// RouteDefinition is the JSON form of a Route, which tells a setting that is off from one that is omitted.
+type RouteDefinition struct {
+	Route
+	Redact        *string `json:"redact,omitempty"`
+	NoClientTools *bool   `json:"no_client_tools,omitempty"`
+	AdoptTimeout  *bool   `json:"adopt_timeout,omitempty"`
+	RestoreValues *bool   `json:"restore_values,omitempty"`
+}
+
+// Definition returns the route as a put sends it.
+func (r *Route) Definition() RouteDefinition {
+	return RouteDefinition{
+		Route:         *r,
+		Redact:        sent(r.Redact, r.Explicit.Redact),
+		NoClientTools: sent(r.NoClientTools, r.Explicit.NoClientTools),
+		AdoptTimeout:  sent(r.AdoptTimeout, r.Explicit.AdoptTimeout),
+		RestoreValues: sent(r.RestoreValues, r.Explicit.RestoreValues),
+	}
+}
+
+// sent returns nil for a zero value that isn't explicit.
+func sent[T comparable](value T, explicit bool) *T {
+	var zero T
+	if value == zero && !explicit {
+		return nil
+	}
+	return &value
+}
+
+// AsRoute is the inverse of Route.Definition. It returns nil for nil.
+func (d *RouteDefinition) AsRoute() *Route {
+	if d == nil {
+		return nil
+	}
+
+	r := d.Route
+	r.Redact, r.Explicit.Redact = received(d.Redact)
+	r.NoClientTools, r.Explicit.NoClientTools = received(d.NoClientTools)
+	r.AdoptTimeout, r.Explicit.AdoptTimeout = received(d.AdoptTimeout)
+	r.RestoreValues, r.Explicit.RestoreValues = received(d.RestoreValues)
+	return &r
+}
+
+func received[T any](member *T) (value T, present bool) {
+	if member == nil {
+		return value, false
+	}
+	return *member, true
 }
 
 // RouteMatch says which runs a route applies to; a field that is left out matches every run. RequiredCapabilities are what each
@@ -71,8 +128,8 @@ type RouteTarget struct {
 	Announced *AnnouncedTerms `json:"announced,omitempty"`
 	// Redact, if set, replaces the route's ruleset for this target; "" is none.
 	Redact *string `json:"redact,omitempty"`
-	// MaxDataClassification is the highest class of data that is sent there; "" sets no limit. A put
-	// without it keeps the stored one.
+	// MaxDataClassification is the highest class of data that is sent there; restricted sets no limit.
+	// A put without it keeps the stored one, and gives a new peer internal.
 	MaxDataClassification string `json:"max_data_classification,omitempty"`
 }
 
@@ -98,7 +155,8 @@ func (r *Route) MaxClassFor(organization string) string {
 
 // GetRoute returns one route.
 func (c *Client) GetRoute(ctx context.Context, routeID string) (*Route, error) {
-	return get[Route](ctx, c, "route", "/v1/federation/routes/{route_id}", routeID)
+	d, err := get[RouteDefinition](ctx, c, "route", "/v1/federation/routes/{route_id}", routeID)
+	return d.AsRoute(), err
 }
 
 // Routes lists the tenant's routes by id.
@@ -108,7 +166,9 @@ func (c *Client) Routes() *List[Route] {
 
 // PutRoute creates a route, or replaces the one with this id.
 func (c *Client) PutRoute(ctx context.Context, routeID string, r Route) (*Route, error) {
-	return change[Route](ctx, c, http.MethodPut, "route", "/v1/federation/routes/{route_id}", map[string]any{"route": r}, routeID)
+	body := map[string]RouteDefinition{"route": r.Definition()}
+	d, err := change[RouteDefinition](ctx, c, http.MethodPut, "route", "/v1/federation/routes/{route_id}", body, routeID)
+	return d.AsRoute(), err
 }
 
 // DeleteRoute removes a route; runs that it has already placed stay where they are.

@@ -20,7 +20,8 @@ type Change struct {
 	ClearLabels, ClearCapabilities bool
 
 	// Targets replaces the list of targets. A target that stays keeps its settings, except for a weight
-	// that is given. A new one inherits the ruleset and the class limit, unless it has its own.
+	// that is given. A new one inherits the ruleset and the class limit, unless it has its own or the
+	// node's defaults protect more.
 	Targets []client.RouteTarget
 	// Weights changes the weights of some targets, and adds those that the route lacks.
 	Weights []client.RouteTarget
@@ -53,6 +54,21 @@ func (c *Change) Apply(stored *client.Route, nodes []client.KnownPeer) (*client.
 
 	c.applyProtections(&route)
 	return &route, nil
+}
+
+// Request returns what to put for the result of Apply. It omits the settings that are off and that the
+// change doesn't name. The node keeps those, unless a new peer or a new on_failure needs their defaults.
+func (c *Change) Request(edited *client.Route) client.Route {
+	route := *edited
+	route.Explicit = client.RouteFields{
+		Redact: c.Ruleset != nil, NoClientTools: c.NoClientTools != nil,
+		AdoptTimeout: c.AdoptTimeout != nil, RestoreValues: c.RestoreValues != nil,
+	}
+
+	if c.Sticky == nil && route.Sticky == "principal" {
+		route.Sticky = ""
+	}
+	return route
 }
 
 func (c *Change) applyMatch(match *client.RouteMatch) {

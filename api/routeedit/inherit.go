@@ -99,26 +99,21 @@ func keep(route *client.Route, wanted client.RouteTarget) (kept []client.RouteTa
 
 // inherit gives a new target the protections of the route's peers, and returns what they don't decide.
 func inherit(added *client.RouteTarget, route *client.Route, peers []client.RouteTarget) *UndecidedError {
-	if len(peers) == 0 {
-		return &UndecidedError{
-			Reason:   fmt.Sprintf("the route has no peer whose protections %s could inherit", Name(*added)),
-			Ruleset:  added.Redact == nil && route.Redact == "",
-			MaxClass: added.MaxDataClassification == "",
-		}
-	}
-
 	inheritOffer(added, peers)
 
 	// A node of an organisation that is a target gets runs already, so the other peers don't matter.
-	if Index(peers, client.RouteTarget{Organization: added.Organization}) >= 0 {
+	known := Index(peers, client.RouteTarget{Organization: added.Organization}) >= 0
+	if known {
 		related := slices.DeleteFunc(slices.Clone(peers), func(t client.RouteTarget) bool { return !overlap(t, *added) })
 		if len(related) > 0 {
 			peers = related
 		}
 	}
 
-	if added.MaxDataClassification == "" {
-		added.MaxDataClassification = strictestLimit(peers)
+	limit := strictestLimit(peers)
+	applies := known || stricter(limit, "confidential") // otherwise the node gives a new peer its default
+	if added.MaxDataClassification == "" && applies {
+		added.MaxDataClassification = limit
 	}
 
 	rulesets := rulesetsOf(route, peers)

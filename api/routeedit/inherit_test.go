@@ -125,6 +125,7 @@ func TestApply_NeverLessProtected(t *testing.T) {
 				t.Fatal(err)
 			}
 
+			limitNewPeers(route, changed)
 			checkProtected(t, route, changed)
 			route = changed
 			applied++
@@ -133,6 +134,21 @@ func TestApply_NeverLessProtected(t *testing.T) {
 
 	if applied < 10_000 {
 		t.Errorf("got %d changes that weren't refused, want at least 10,000", applied)
+	}
+}
+
+// limitNewPeers does what the node does for a target without a class limit, if its peer is new.
+func limitNewPeers(before, after *client.Route) {
+	for i := range after.Targets {
+		added := &after.Targets[i]
+		known := slices.ContainsFunc(before.Targets, func(was client.RouteTarget) bool {
+			sameOrganization := was.Organization == added.Organization && was.Organization != "" && was.StackID == ""
+			return sameOrganization || routeedit.Name(was) == routeedit.Name(*added)
+		})
+
+		if !known && !routeedit.StaysInOrganization(*added, members()) {
+			added.MaxDataClassification = cmp.Or(added.MaxDataClassification, "internal")
+		}
 	}
 }
 
@@ -145,7 +161,7 @@ func checkProtected(t *testing.T, before, after *client.Route) {
 		protected := now.within(was)
 
 		if !known {
-			protected = len(former) > 0
+			protected = true
 			for _, other := range former {
 				protected = protected && now.within(other)
 			}
@@ -173,8 +189,11 @@ func TestApply_NewTarget(t *testing.T) {
 			"different rulesets", `{"redact":"pol_b","targets":[{"organization":"hooli","redact":"pol_a"},` + limited + `]}`, "initech",
 			"ruleset",
 		},
-		{"no peer yet", `{"targets":[{"local":true}]}`, "initech", "rulesetclass"},
-		{"no peer, but a ruleset", `{"redact":"pol_a","targets":[{"local":true}]}`, "initech", "class"},
+		{"no peer yet", `{"targets":[{"local":true}]}`, "initech", `{"organization":"initech"}`},
+		{
+			"a higher limit than the default", `{"targets":[{"organization":"globex","max_data_classification":"confidential"}]}`,
+			"initech", `{"organization":"initech"}`,
+		},
 		{"a member needs nothing", `{"targets":[{"local":true}]}`, "node:m1", `{"stack_id":"m1"}`},
 	} {
 		var route client.Route

@@ -89,12 +89,12 @@ func lostAllPeers(before, after *client.Route) bool {
 	}
 
 	lostRuleset := before.Redact != "" && after.Redact == ""
-	return lostRuleset || strictestLimit(before.Targets) != ""
+	return lostRuleset || stricter(strictestLimit(before.Targets), highestClass)
 }
 
 // Restoring returns the definition that a put needs to turn current back into former. A put keeps some
 // settings that it omits, so those that former lacked are turned off by value.
-func Restoring(former, current *client.Route) client.Route {
+func Restoring(former, current *client.Route) client.RouteDefinition {
 	route := *former
 	route.ID = ""
 	route.TenantID = ""
@@ -102,38 +102,11 @@ func Restoring(former, current *client.Route) client.Route {
 	route.CreatedAt = time.Time{}
 	route.UpdatedAt = time.Time{}
 
-	if route.OnFailure == "" && current.OnFailure != "" {
-		route.OnFailure = "none"
-	}
-	if route.Sticky == "" && current.Sticky != "" {
-		route.Sticky = "principal"
-	}
+	route.Explicit = client.RouteFields{Redact: true, NoClientTools: true, AdoptTimeout: true, RestoreValues: true}
+
 	avoids := route.OnFailure == "avoid" || route.OnFailure == "replace"
 	if avoids && route.SlowAfterMS == nil && current.SlowAfterMS != nil {
 		route.SlowAfterMS = new(int64(0))
 	}
-
-	route.Targets = slices.Clone(former.Targets)
-	for i := range route.Targets {
-		target := &route.Targets[i]
-		if !target.Local && target.MaxDataClassification == "" && wouldGetLimit(*target, former, current) {
-			target.MaxDataClassification = highestClass
-		}
-	}
-	return route
-}
-
-// wouldGetLimit reports whether a put of former may give one of its targets a class limit of current.
-func wouldGetLimit(target client.RouteTarget, former, current *client.Route) bool {
-	if same := keep(current, target); len(same) > 0 {
-		return strictestLimit(same) != ""
-	}
-
-	inherits := strictestLimit(former.Targets) == ""
-	return slices.ContainsFunc(current.Targets, func(t client.RouteTarget) bool {
-		sameOrganization := t.Organization != "" && t.Organization == target.Organization
-		sameNode := t.StackID != "" && t.StackID == target.StackID
-		passesOn := inherits || sameOrganization || sameNode
-		return passesOn && t.MaxDataClassification != ""
-	})
+	return route.Definition()
 }

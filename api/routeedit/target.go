@@ -71,6 +71,13 @@ func staysHere(target client.RouteTarget, nodes []client.KnownPeer) bool {
 	})
 }
 
+// StaysInOrganization reports whether a target is this cluster, one of its members, or their organisation.
+func StaysInOrganization(target client.RouteTarget, nodes []client.KnownPeer) bool {
+	return staysHere(target, nodes) || slices.ContainsFunc(nodes, func(node client.KnownPeer) bool {
+		return node.Source == "member" && target.Organization != "" && node.Organization == target.Organization
+	})
+}
+
 func hasOffer(target client.RouteTarget) bool { return target.Terms != nil }
 
 // RulesetOf returns the ruleset that applies to one of a route's targets, or "" for none.

@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
-	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -33,19 +32,20 @@ type Use struct {
 	// PolicyID is the ruleset that redacts what is sent. NoRedact turns redaction off.
 	PolicyID string `json:"policy_id"`
 	NoRedact bool   `json:"no_redact"`
-	// MaxDataClassification is the highest class of data that the partner gets; "" keeps the present limit.
+	// MaxDataClassification is the highest class of data that the partner gets; "" keeps the present limit,
+	// or gives the default.
 	MaxDataClassification string `json:"max_data_classification"`
 	// RequireReceipts sets that field of the route; false keeps it.
 	RequireReceipts bool `json:"require_receipts"`
-	// NoClientTools sets that field of the route; false keeps it.
-	NoClientTools bool `json:"no_client_tools"`
-	// RestoreValues sets that field of the route; false keeps it.
-	RestoreValues bool `json:"restore_values"`
+	// NoClientTools and RestoreValues set those fields of the route; nil keeps them, or gives the default.
+	NoClientTools *bool `json:"no_client_tools"`
+	RestoreValues *bool `json:"restore_values"`
 	// OnFailure sets that field of the route; "" keeps it.
 	OnFailure string `json:"on_failure"`
-	// NoFiles and History are options of a tool: see tool.AgentConfig.
-	NoFiles bool `json:"no_files"`
-	History bool `json:"history"`
+	// NoFiles and History are options of a tool: see tool.AgentConfig. Without NoFiles, a tool keeps its
+	// setting, and a new one sends files only within this organisation.
+	NoFiles *bool `json:"no_files"`
+	History bool  `json:"history"`
 	// The following refuse an offer that has changed since it was shown to a person.
 	ExpectAnnounced *negotiation.Terms `json:"expect_announced"`
 	ExpectTerms     *negotiation.Terms `json:"expect_terms"`
@@ -54,9 +54,11 @@ type Use struct {
 
 // Used is the result of Catalog.Use.
 type Used struct {
-	Entry Entry            `json:"entry"`
-	Route *placement.Route `json:"route"`
-	Tool  *agent.Tool      `json:"tool,omitempty"`
+	Entry      Entry                 `json:"entry"`
+	Definition *placement.Definition `json:"route"`
+	Tool       *agent.Tool           `json:"tool,omitempty"`
+	// Route is the stored form of Definition.
+	Route *placement.Route `json:"-"`
 	// Warnings say if the seller has inherited a class limit from the route's other targets.
 	Warnings []string `json:"-"`
 }
@@ -67,9 +69,9 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	switch {
 	case u.NoRedact && u.PolicyID != "":
 		return nil, 0, fault.Invalid("use.no_redact", "no_redact and policy_id must not both be set.")
-	case u.NoRedact && u.RestoreValues:
+	case u.NoRedact && isTrue(u.RestoreValues):
 		return nil, 0, fault.Invalid("use.no_redact", "no_redact and restore_values must not both be set.")
-	case u.AsTool == "" && (u.NoFiles || u.History):
+	case u.AsTool == "" && (isTrue(u.NoFiles) || u.History):
 		return nil, 0, fault.Invalid("use.as_tool", "The options \"no_files\" and \"history\" require \"as_tool\".")
 	}
 
@@ -97,9 +99,6 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	}
 
 	used := &Used{Entry: *entry}
-	if u.MaxDataClassification == "" {
-		used.Warnings = placement.InheritanceWarnings(old, route)
-	}
 	if used.Tool, err = c.putTool(ctx, by, entry, &route.Targets[entry.targetIn(route)], &u); err != nil {
 		return nil, 0, err
 	}
@@ -109,15 +108,30 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 		by.Editions = tenancy.Edition(old.UpdatedAt)
 	}
 
-	stored, _, index, err := c.o.Routes.Put(ctx, by, *route)
+	stored, _, index, err := c.o.Routes.Put(ctx, by, placement.Definition{
+		Route: *route, Redact: &route.Redact, NoClientTools: u.NoClientTools, RestoreValues: u.RestoreValues,
+	})
+	if err != nil {
+		return nil, index, err
+	}
+
 	used.Route = stored
+	used.Definition = stored.Definition()
 	used.Entry.compare(stored)
-	return used, index, err
+	if u.MaxDataClassification == "" {
+		used.Warnings = placement.InheritanceWarnings(old, stored)
+	}
+	return used, index, nil
 }
+
+func isTrue(setting *bool) bool { return setting != nil && *setting }
 
 // OnlyAccepts reports whether u accepts terms, and changes nothing else about the tenant's routes and tools.
 func (u Use) OnlyAccepts() bool {
 	u.Announced, u.ExpectAnnounced, u.ExpectTerms, u.ExpectDigest = false, nil, nil, ""
+	if !isTrue(u.NoFiles) { // it concerns only as_tool
+		u.NoFiles = nil
+	}
 	return u == Use{}
 }
 
@@ -191,7 +205,6 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	}
 	route := placement.Route{
 		ID: identifier(id.Route, e.Organization+"_"+e.AgentID), Match: placement.Match{AgentID: e.AgentID},
-		AdoptTimeout: true,
 	}
 
 	if old = routes[e.AgentID]; old != nil {
@@ -210,7 +223,9 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 		}
 
 		added := placement.Target{Organization: e.Organization, SellerTenantID: e.sellerID}
-		added.MaxDataClassification = c.o.Routes.InheritedClass(&route)
+		if e.sellerID != "" { // the put gives any other seller its limit
+			added.MaxDataClassification = c.o.Routes.InheritedClass(&route)
+		}
 		route.Targets = append(route.Targets, added)
 	}
 	t := &route.Targets[i]
@@ -218,13 +233,11 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	case u.NoRedact || u.PolicyID != "":
 		route.SetRedaction(i, u.PolicyID)
 	case t.Terms == nil: // otherwise the tenant has chosen already
-		route.SetRedaction(i, cmp.Or(route.RedactionOf(t), policy.DefaultID))
+		route.SetRedaction(i, cmp.Or(route.RedactionOf(t), placement.DefaultRuleset))
 	}
 	t.Terms, t.Announced, t.Pinned = new(e.Terms), nil, e.Details
 	t.MaxDataClassification = cmp.Or(u.MaxDataClassification, t.MaxDataClassification)
 	route.RequireReceipts = route.RequireReceipts || u.RequireReceipts
-	route.NoClientTools = route.NoClientTools || u.NoClientTools
-	route.RestoreValues = route.RestoreValues || u.RestoreValues
 	if u.Announced {
 		t.Announced = e.Announced
 	}
@@ -260,9 +273,14 @@ func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, targe
 			toolID).With("field", "use.as_tool")
 	default:
 		t = &agent.Tool{ID: toolID, Kind: tool.KindAgent}
+		config.Files = e.sellerID != ""
 	}
 	if u.AsTool != "" {
-		config.Files, config.History = !u.NoFiles && e.Details.Kind != agent.KindTool, u.History
+		if u.NoFiles != nil {
+			config.Files = !*u.NoFiles
+		}
+		config.Files = config.Files && e.Details.Kind != agent.KindTool
+		config.History = u.History
 	}
 	config.AgentID, config.Organization, config.OutputSchema = e.AgentID, e.Organization, e.Details.OutputSchema
 	if t.Config, err = rawjson.Marshal(config); err != nil {

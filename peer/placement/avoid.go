@@ -17,7 +17,7 @@ func circuitOf(a *run.Placing, peeringID string) breaker.Key {
 // addHealth adds the circuits and this cluster's free workers to in, if a route that may match needs them.
 func (p *Placer) addHealth(in *Input) {
 	a := &in.Asked
-	if !slices.ContainsFunc(in.Routes, func(r *Route) bool { return r.Avoids() && r.Match.is(a, r.Match.ModelTier) }) {
+	if !slices.ContainsFunc(in.Routes, func(r *Route) bool { return r.obeysCircuits() && r.Match.is(a, r.Match.ModelTier) }) {
 		return
 	}
 
@@ -94,7 +94,7 @@ func (p *Placer) hurryMissed(a *run.Placing, made *Decision) {
 
 // watch has the result of a new run reported to the circuits, if its route obeys them.
 func (p *Placer) watch(a *run.Placing, made *Decision) {
-	if p.o.Monitor == nil || !a.New || made.route == nil || !made.route.Avoids() {
+	if p.o.Monitor == nil || !a.New || made.route == nil || !made.route.obeysCircuits() {
 		return
 	}
 

@@ -99,6 +99,7 @@ func hosted(yes bool) string {
 func (d *decision) checkRules(o *option) {
 	d.checkRoute(o)
 	d.checkClass(o)
+	d.checkClientTools(o)
 	d.checkEarlierSteps(o)
 	d.checkSelector(o)
 }

@@ -19,22 +19,39 @@ func lowerClass(a, b string) string {
 	return a
 }
 
-// checkClass checks the run's data class against the strictest of the route's targets that lead to a peer.
+// checkClass checks the run's data class against the limit for a peer.
 func (d *decision) checkClass(o *option) {
-	if d.route == nil || o.local {
+	limit := d.classLimit(o)
+	most, _ := tenancy.ClassRank(limit)
+	class, known := tenancy.ClassRank(d.class)
+	allowed := known && class <= most
+	if limit == "" || allowed {
 		return
 	}
-	limit := ""
+
+	limiter := "the route's target allows"
+	if d.route == nil {
+		limiter = "without a route that sets --max-class, a peer gets"
+	}
+	o.cause = fmt.Sprintf("The run's data class is %s, but %s at most %s", d.class, limiter, limit)
+	o.check("classification", false, "classification:"+d.class, "%s.", o.cause)
+}
+
+// classLimit returns the strictest limit of the route's targets that lead to o, or "" for none.
+func (d *decision) classLimit(o *option) (limit string) {
+	if d.unrouted(o) {
+		return DefaultMaxClass
+	}
+	if d.route == nil || o.local {
+		return ""
+	}
+
 	for i := range d.route.Targets {
 		if t := &d.route.Targets[i]; t.leads(o) {
 			limit = lowerClass(limit, t.MaxDataClassification)
 		}
 	}
-	most, _ := tenancy.ClassRank(limit)
-	if class, known := tenancy.ClassRank(d.class); limit != "" && (!known || class > most) {
-		o.cause = fmt.Sprintf("The run's data class is %s, but the route's target allows at most %s", d.class, limit)
-		o.check("classification", false, "classification:"+d.class, "%s.", o.cause)
-	}
+	return limit
 }
 
 // ValidMaxClass returns an error unless class is a limit on the data class, or "" for none.

@@ -24,7 +24,7 @@ func Define(reg *storage.Registry) *Commands {
 		Dates: func(r *Route) (created, updated *time.Time) { return &r.CreatedAt, &r.UpdatedAt },
 	}}
 	c.put = storage.Define(reg, "route.put", func(tx storage.Tx, p putRoute) (routePut, error) {
-		if err := c.keepOmitted(tx, &p.Route, nil); err != nil {
+		if err := c.keepOmitted(tx, &p.Route); err != nil {
 			return routePut{}, err
 		}
 		targets := make([]string, len(p.Route.Targets))
@@ -38,19 +38,19 @@ func Define(reg *storage.Registry) *Commands {
 		return none, c.table.Delete(tx, r.By, r.ID)
 	})
 	c.table.DefineManage(reg, func(r *Route) *string { return &r.ManagedBy })
-	c.table.Declare(reg, "route", tenancy.ExportJSON(tenancy.Whole[Route]))
+	c.table.Declare(reg, "route", tenancy.ExportJSON((*Route).Definition))
 	return c
 }
 
 // keepOmitted completes a route that is put with those settings of the stored one that a put keeps.
-// isMember is nil in the command, whose result must be the same on every member and in every release.
-func (c *Commands) keepOmitted(r storage.Reader, route *Route, isMember MemberTest) error {
+// It knows no members and no defaults, because its result must be the same in every release.
+func (c *Commands) keepOmitted(r storage.Reader, route *Route) error {
 	old, err := c.table.Get(r, route.TenantID, route.ID)
 	if err != nil { // there is none, or a put has to be able to replace it
 		old = &Route{}
 	}
 
-	keepClasses(route, old, isMember)
+	keepClasses(route, old, nil)
 	return keepFailover(route, old)
 }
 

@@ -243,11 +243,15 @@ func (d *decision) addTarget(p *run.Placed, o *option) {
 	}
 
 	o.target.RouteID = p.RouteID
+	o.target.NoClientTools = d.withholdsTools(o)
+	if d.unrouted(o) {
+		o.redact = DefaultRuleset
+		o.target.RestoreValues = true
+	}
 	if d.route != nil {
 		o.target.LostAfterMS = d.route.LostAfterMS
 		o.target.MaxHoldMS = d.route.MaxHoldMS
 		o.target.AdoptTimeout = d.route.AdoptTimeout && o.target.TimeLimits
-		o.target.NoClientTools = d.route.NoClientTools && !o.local
 		o.target.RestoreValues = d.route.RestoreValues && !o.local
 		o.target.Tier = d.tierOf(o)
 		o.target.Moved = d.hasHome() && !o.home

@@ -30,6 +30,12 @@ func (r *Route) Avoids() bool {
 	return r.OnFailure == OnFailureAvoid || r.OnFailure == OnFailureReplace
 }
 
+// obeysCircuits reports whether Avoids has an effect. With one target, there is no other to prefer.
+func (r *Route) obeysCircuits() bool {
+	hasChoice := r.OnFailure == OnFailureAvoid && len(r.Targets) > 1
+	return hasChoice || r.OnFailure == OnFailureReplace
+}
+
 // splits reports whether the route draws a run without a key by its id, and keeps conversations at
 // their executors.
 func (r *Route) splits() bool { return r.Sticky == StickySession || r.Sticky == StickyUser }

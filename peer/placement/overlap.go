@@ -153,7 +153,7 @@ func (o *overlap) lostProtection(actual, promised *Target) (lost []string) {
 		lost = append(lost, fmt.Sprintf("with the ruleset %s instead of %s", applied, expected))
 	}
 
-	highestSent := cmp.Or(o.shared[classCondition], actual.MaxDataClassification, "restricted")
+	highestSent := cmp.Or(o.shared[classCondition], actual.MaxDataClassification, highestClass)
 	if !promised.allows(highestSent) {
 		lost = append(lost, "without the class limit "+promised.MaxDataClassification)
 	}

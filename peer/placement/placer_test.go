@@ -92,7 +92,10 @@ func TestPlacer(t *testing.T) {
 	h.mustPut(t, "tnt_demo", placement.Route{ID: "rte_n", Match: placement.Match{AgentID: "agt_nowhere"}, Targets: to("nobody")})
 	for _, fresh := range []bool{false, true} {
 		placed, err := place(fresh)
-		want := []run.Target{{PeeringID: "prg_globex", Organization: "globex", ClusterID: "clu_globex", StackID: "stk_g1", TenantID: "tnt_globex", RouteID: "rte_g", LostAfterMS: 9000}}
+		want := []run.Target{{
+			PeeringID: "prg_globex", Organization: "globex", ClusterID: "clu_globex", StackID: "stk_g1", TenantID: "tnt_globex",
+			RouteID: "rte_g", LostAfterMS: 9000, NoClientTools: true, RestoreValues: true,
+		}}
 		if err != nil || placed.Local || !slices.Equal(placed.Targets, want) {
 			t.Errorf("routed: %+v %v", placed, err)
 		}

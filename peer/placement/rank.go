@@ -28,7 +28,7 @@ func (d *decision) rankByHistory() {
 			o.failedAt = circuit.FailedAt
 		}
 
-		if o.local && o.idle == 0 && d.route.Avoids() && d.in.Here.Full {
+		if o.local && o.idle == 0 && d.route.obeysCircuits() && d.in.Here.Full {
 			o.idle = 1
 			o.check("live", true, "", "This cluster has no free worker.")
 		}
@@ -46,7 +46,7 @@ func (d *decision) rankByHistory() {
 
 // circuit returns the state of a target's circuit, if the route obeys it.
 func (d *decision) circuit(peeringID string) breaker.State {
-	if !d.route.Avoids() {
+	if !d.route.obeysCircuits() {
 		return breaker.State{}
 	}
 	return d.in.Circuits[peeringID]

@@ -21,6 +21,8 @@ type RoutesOptions struct {
 	Commands *Commands
 	Logger   *zap.Logger
 	IsMember MemberTest
+	// Organization is this cluster's. Targets in any other get the default protection.
+	Organization string
 }
 
 // Routes manages the routes of all tenants in the store, with a copy in memory. It is safe for concurrent use.
@@ -32,6 +34,8 @@ type Routes struct {
 	records  tenancy.Records[Route]
 	memory   *cache.Cache[table]
 	named    atomic.Pointer[named]
+
+	organization string
 }
 
 // NewRoutes returns Routes that follow the store until Close. The store need not have been started yet.
@@ -39,6 +43,7 @@ func NewRoutes(o RoutesOptions) *Routes {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Routes{store: o.Store, commands: o.Commands, records: tenancy.Records[Route]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
 	r.isMember = o.IsMember
+	r.organization = o.Organization
 	r.View = tenancy.NewView(&r.records, tenancy.Whole[Route])
 	r.memory = r.follow()
 	r.named.Store(&named{})
@@ -115,11 +120,12 @@ func (r *Routes) decode(key string, raw []byte) *Route {
 // Put creates a route or replaces the one with the same id; created says which. An invalid route is refused with
 // fault.InvalidRequest and the field, one beyond MaxRoutes with fault.Conflict. Runs that have already been placed are not
 // affected.
-func (r *Routes) Put(ctx context.Context, by tenancy.Actor, route Route) (_ *Route, created bool, index uint64, err error) {
-	if err := r.Check(ctx, by, &route); err != nil {
+func (r *Routes) Put(ctx context.Context, by tenancy.Actor, d Definition) (_ *Route, created bool, index uint64, err error) {
+	route, err := r.Check(ctx, by, d)
+	if err != nil {
 		return nil, false, 0, err
 	}
-	done, index, err := r.commands.put.Do(ctx, r.store, id.New(id.Command), putRoute{By: by.ForTenant(), Route: route})
+	done, index, err := r.commands.put.Do(ctx, r.store, id.New(id.Command), putRoute{By: by.ForTenant(), Route: *route})
 	if err == nil {
 		err = r.reach(ctx, index)
 	}
@@ -129,20 +135,34 @@ func (r *Routes) Put(ctx context.Context, by tenancy.Actor, route Route) (_ *Rou
 	return &done.Route, done.Created, index, nil
 }
 
-// Check validates route as Put does, and changes it to the form in which it would be stored.
-func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) error {
+// Check validates a definition as Put does, and returns the route that would be stored, with the
+// stored values and the defaults for what the definition omits.
+func (r *Routes) Check(ctx context.Context, by tenancy.Actor, d Definition) (*Route, error) {
+	route := &d.Route
 	if err := by.CheckTenant("route.tenant_id", route.TenantID); err != nil {
-		return err
+		return nil, err
 	}
+
 	route.TenantID = by.Auth.TenantID
+	route.Redact = given(d.Redact, route.Redact)
 	route.Targets = append([]Target(nil), route.Targets...)
 	route.Match.RequiredCapabilities = append([]string(nil), route.Match.RequiredCapabilities...)
 	if err := route.normalize(); err != nil {
-		return err
+		return nil, err
 	}
 
-	// The command does this again, but it knows no members, and a plan shows the settings.
-	return r.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return r.commands.keepOmitted(s, route, r.isMember) })
+	// A member that lags behind would keep a setting that has been changed since.
+	var old *Route
+	err := r.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(s storage.Snapshot) error {
+		if stored, err := r.commands.table.Get(s, route.TenantID, route.ID); err == nil { // a put replaces an unreadable one
+			old = stored
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return route, r.fillOmitted(&d, old)
 }
 
 // Delete deletes a route. The error is fault.NotFound if there is no such route. Runs that have already been placed are not

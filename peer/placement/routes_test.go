@@ -89,7 +89,7 @@ func to(org string) []placement.Target { return []placement.Target{{Organization
 
 func (h *fixture) mustPut(tb testing.TB, tenant string, r placement.Route) *placement.Route {
 	tb.Helper()
-	put, _, _, err := h.routes.Put(tb.Context(), by(tenant), r)
+	put, _, _, err := h.routes.Put(tb.Context(), by(tenant), placement.Definition{Route: r})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -98,16 +98,16 @@ func (h *fixture) mustPut(tb testing.TB, tenant string, r placement.Route) *plac
 
 func TestRoutes(t *testing.T) {
 	h := newFixture(t)
-	put, created, index, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Route{
+	put, created, index, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Definition{Route: placement.Route{
 		ID: "rte_1", Match: placement.Match{AgentID: agentID, RequiredCapabilities: []string{"Tool.Hosting"}}, Targets: to("globex"),
-	})
+	}})
 	if err != nil || !created || index == 0 {
 		t.Fatal(put, created, index, err)
 	}
 	if put.TenantID != "tnt_demo" || put.OnLost != "fail" || *put.Targets[0].Weight != 1 || put.CreatedAt.IsZero() || put.Match.RequiredCapabilities[0] != "tool_hosting" {
 		t.Errorf("defaults: %+v", put)
 	}
-	again, created, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Route{ID: "rte_1", Targets: to("initech"), LostAfterMS: 5000})
+	again, created, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Definition{Route: placement.Route{ID: "rte_1", Targets: to("initech"), LostAfterMS: 5000}})
 	if err != nil || created || !again.CreatedAt.Equal(put.CreatedAt) || again.Match.AgentID != "" {
 		t.Errorf("replaced: %+v, created %v, %v", again, created, err)
 	}
@@ -123,10 +123,10 @@ func TestRoutes(t *testing.T) {
 	if _, err := h.routes.Delete(t.Context(), by("tnt_other"), "rte_1"); !fault.Is(err, fault.NotFound) {
 		t.Errorf("deleted by another tenant: %v", err)
 	}
-	if _, _, _, err := h.routes.Put(t.Context(), by("tnt_other"), placement.Route{ID: "rte_2", TenantID: "tnt_demo", Targets: to("globex")}); !fault.Is(err, fault.Forbidden) {
+	if _, _, _, err := h.routes.Put(t.Context(), by("tnt_other"), placement.Definition{Route: placement.Route{ID: "rte_2", TenantID: "tnt_demo", Targets: to("globex")}}); !fault.Is(err, fault.Forbidden) {
 		t.Errorf("put for another tenant: %v", err)
 	}
-	if _, _, _, err := h.routes.Put(t.Context(), by("tnt_gone"), placement.Route{ID: "rte_2", Targets: to("globex")}); !fault.Is(err, fault.NotFound) {
+	if _, _, _, err := h.routes.Put(t.Context(), by("tnt_gone"), placement.Definition{Route: placement.Route{ID: "rte_2", Targets: to("globex")}}); !fault.Is(err, fault.NotFound) {
 		t.Errorf("put for a tenant that isn't there: %v", err)
 	}
 	for range 2 {
@@ -197,7 +197,7 @@ func TestRoutes_Put_refuses(t *testing.T) {
 		"an odd capability":   {match(placement.Match{RequiredCapabilities: []string{""}}), "route.match.required_capabilities[0]"},
 		"many capabilities":   {match(placement.Match{RequiredCapabilities: slices.Repeat([]string{"x"}, 40)}), "route.match.required_capabilities"},
 	} {
-		_, _, _, err := h.routes.Put(t.Context(), by("tnt_demo"), c.route)
+		_, _, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Definition{Route: c.route})
 		if e := fault.Of(err); err == nil || e.Code != fault.InvalidRequest || e.Details["field"] != c.field {
 			t.Errorf("%s: %v, want a refusal of %s", name, err, c.field)
 		}
@@ -212,7 +212,7 @@ func TestRoutes_List(t *testing.T) {
 	for i := range placement.MaxRoutes {
 		h.mustPut(t, "tnt_demo", placement.Route{ID: fmt.Sprintf("rte_%03d", i), Targets: to("globex")})
 	}
-	_, _, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Route{ID: "rte_more", Targets: to("globex")})
+	_, _, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Definition{Route: placement.Route{ID: "rte_more", Targets: to("globex")}})
 	if !fault.Is(err, fault.Conflict) {
 		t.Errorf("one route more than may be: %v", err)
 	}

@@ -69,7 +69,7 @@ func (p *Placer) Status(route *Route, t *Target) TargetStatus {
 // isAvoided reports whether a route avoids the target with a peering, for any agent that it matches. A
 // circuit learns that a mark has ended only with the next run, so offers has the target's latest report.
 func (p *Placer) isAvoided(route *Route, peeringID string, offers []registry.OfferSummary) bool {
-	if !route.Avoids() {
+	if !route.obeysCircuits() {
 		return false
 	}
 

@@ -45,27 +45,6 @@ func (p *Placer) OverlapWarnings(ctx context.Context, tenantID string, given ...
 	return warnings
 }
 
-// UnroutedWarnings warns if a tool that names an organisation can send an agent's runs there without
-// a route, and therefore without any of a route's protection.
-func (p *Placer) UnroutedWarnings(ctx context.Context, tenantID, agentID, organization string) []string {
-	if organization == "" || organization == p.o.Organization {
-		return nil
-	}
-
-	routes, err := p.o.Routes.of(ctx, tenantID, false)
-	if err != nil {
-		return []string{unreadableRoutes}
-	}
-
-	everyRun := (&Match{AgentID: agentID}).conditions()
-	if slices.ContainsFunc(routes, func(r *Route) bool { return r.Match.conditions().covers(everyRun) }) {
-		return nil
-	}
-
-	return []string{fmt.Sprintf("No route matches every run of %s. Calls that match no route go to %s unredacted and "+
-		"without a class limit; accept its offer, or add a route for the agent.", agentID, organization)}
-}
-
 // TargetWarnings describes probable mistakes in a route's targets, without contacting a peer. They
 // aren't errors, because a route may be created before its peering and its agent.
 func (p *Placer) TargetWarnings(ctx context.Context, by *tenancy.Auth, route *Route) (warnings []string) {
@@ -83,9 +62,9 @@ func (p *Placer) TargetWarnings(ctx context.Context, by *tenancy.Auth, route *Ro
 	if route.OnLost == OnLostReplace && len(route.Targets) == 1 {
 		warnings = append(warnings, fmt.Sprintf(
 			"Route %s has only one target, so lost runs can't be replaced; add a second target.", route.ID))
-	} else if route.Avoids() && len(route.Targets) == 1 {
+	} else if route.OnFailure == OnFailureReplace && len(route.Targets) == 1 {
 		warnings = append(warnings, fmt.Sprintf(
-			"Route %s has only one target, so it can't avoid a failing one; add a second target.", route.ID))
+			"Route %s has only one target, so failed runs can't be replaced; add a second target.", route.ID))
 	}
 	return warnings
 }

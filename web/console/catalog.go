@@ -101,12 +101,8 @@ type entryView struct {
 	// Use has the values of the form; nil if the reader can't use the offer.
 	Use      *client.OfferUse
 	Rulesets []client.Ruleset
-	// Classes are the choices for Use.MaxDataClassification. "" is among them while there is no limit.
+	// Classes are the choices for Use.MaxDataClassification.
 	Classes []string
-	// WithholdsTools says that the offer's route has no_client_tools, which this form can't remove.
-	WithholdsTools bool
-	// RestoresValues says the same of restore_values.
-	RestoresValues bool
 	// Shown is a shownOffer in JSON, which the form sends back.
 	Shown string
 }
@@ -136,7 +132,7 @@ func (q *request) showCatalogEntry() error {
 	return q.show("catalog-entry.html", e.Organization+"/"+e.AgentID, v)
 }
 
-// prepareUse fills in the form. Accepting an offer again must not change its redaction unnoticed,
+// prepareUse fills in the form. Accepting an offer again must not change its protection unnoticed,
 // so the form begins with that of the offer's route.
 func (q *request) prepareUse(v *entryView) error {
 	ctx := q.r.Context()
@@ -153,14 +149,14 @@ func (q *request) prepareUse(v *entryView) error {
 		return err
 	}
 	v.Shown = string(shown)
-	v.Use = &client.OfferUse{PolicyID: defaultRuleset, MaxDataClassification: "internal", NoClientTools: true}
+	v.Use = &client.OfferUse{PolicyID: defaultRuleset, MaxDataClassification: "internal"}
 	v.Rulesets = []client.Ruleset{{ID: defaultRuleset}}
 	for _, r := range rulesets {
 		if r.ID != defaultRuleset {
 			v.Rulesets = append(v.Rulesets, r)
 		}
 	}
-	v.Classes = []string{"public", "internal", "confidential", "restricted", ""}
+	v.Classes = []string{"public", "internal", "confidential", "restricted"}
 	if v.RouteID != "" {
 		var answer client.Answer
 		route, err := q.api.With(client.Call{Answer: &answer}).GetRoute(ctx, v.RouteID)
@@ -171,12 +167,9 @@ func (q *request) prepareUse(v *entryView) error {
 		v.Warnings = answer.Warnings()
 		v.Use.PolicyID = route.RedactionFor(v.Organization)
 		v.Use.NoRedact = v.Use.PolicyID == ""
-		v.Use.NoClientTools = route.NoClientTools
-		v.WithholdsTools = route.NoClientTools
-		v.RestoresValues = route.RestoreValues
-		if class := route.MaxClassFor(v.Organization); class != "" {
-			v.Use.MaxDataClassification, v.Classes = class, v.Classes[:len(v.Classes)-1]
-		}
+		v.Use.ClientTools = !route.NoClientTools
+		v.Use.NoRestoreValues = !route.RestoreValues && !v.Use.NoRedact
+		v.Use.MaxDataClassification = route.MaxClassFor(v.Organization)
 	}
 	if q.problem != nil {
 		*v.Use = q.offerUse()
@@ -188,11 +181,16 @@ func (q *request) prepareUse(v *entryView) error {
 func (q *request) offerUse() client.OfferUse {
 	u := client.OfferUse{
 		AsTool: strings.TrimSpace(q.form("as_tool")), Also: q.form("also") != "", Announced: q.form("announced") != "",
-		MaxDataClassification: q.form("max_class"), NoClientTools: q.form("no_client_tools") != "",
-		RestoreValues: q.form("restore_values") != "",
+		MaxDataClassification: q.form("max_class"), ClientTools: q.form("client_tools") != "",
+		NoRestoreValues: q.form("keep_marks") != "", Files: q.form("files") != "",
 	}
 	if u.NoRedact = q.form("redact") == "(none)"; !u.NoRedact { // no ruleset can have this id
 		u.PolicyID = q.form("redact")
+	}
+
+	if !q.rights().Customer() { // its form has no such choices
+		u.NoClientTools = !u.ClientTools
+		u.RestoreValues = !u.NoRestoreValues && !u.NoRedact
 	}
 	return u
 }

@@ -23,7 +23,9 @@ var routes = &objects{
   "match": {},
   "targets": [{"organization": "", "max_data_classification": "internal"}],
   "redact": "pol_default",
+  "restore_values": true,
   "no_client_tools": true,
+  "adopt_timeout": true,
   "on_lost": "fail",
   "on_failure": "avoid",
   "sticky": "session"

@@ -4269,15 +4269,15 @@ components:
           type: object
           properties:
             as_tool: {type: string, description: The id of a tool of kind `agent` to create.}
-            no_files: {type: boolean, default: false, description: The tool doesn't send the calling run's files.}
+            no_files: {type: boolean, description: "Whether the tool withholds the calling run's files. Omitted, a tool keeps its setting, and a new one sends no files to another organisation."}
             history: {type: boolean, default: false, description: The tool's calls in one run are a conversation.}
             also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
             announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
             require_receipts: {type: boolean, description: Sets that member of the route.}
-            no_client_tools: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value."}
+            no_client_tools: {type: boolean, description: "Sets that member of the route. Omitted, the route keeps its value, which is `true` for a new route to another organisation."}
             on_failure: {type: string, enum: [none, avoid, replace], description: "Sets that field of the route. Omitted, the route keeps its value."}
-            restore_values: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value. It must not be set with `no_redact`."}
+            restore_values: {type: boolean, description: "Sets that member of the route. Omitted, the route keeps its value, which is `true` for a new route to another organisation. It must not be `true` with `no_redact`."}
             no_redact: {type: boolean, default: false}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
@@ -4361,7 +4361,7 @@ components:
         no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them."}
         adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
         restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions."}
-        redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
+        redact: {type: string, description: The ruleset that redacts what is sent to another organisation; empty or absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
         managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
@@ -4382,7 +4382,7 @@ components:
               maxItems: 16
               items:
                 type: object
-                description: A node, an organisation, a node of an organisation (both members), or this cluster. No two targets are the same.
+                description: A node, an organisation, a node of an organisation (both members), or this cluster. No two targets are the same. Without `max_data_classification`, a new target in another organisation gets `internal`.
                 properties:
                   stack_id: {type: string, description: "`NODE`, or `ORG/NODE`, which also sets `organization`."}
                   organization: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -4396,14 +4396,14 @@ components:
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
-            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them."}
-            adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
-            restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions."}
-            on_failure: {type: string, enum: [none, avoid, replace], description: "With `avoid`, a target that fails runs is ranked after the others. `replace` also replaces a forwarded run that fails there, and needs `repeatable` in all accepted terms. Omitted, it keeps its stored value."}
+            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Omitted, it keeps its stored value, and becomes `true` with the route's first target in another organisation."}
+            adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes. Omitted, it keeps its stored value, and becomes `true` with the route's first peer."}
+            restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Omitted, it keeps its stored value, and becomes `true` with the route's first target in another organisation."}
+            on_failure: {type: string, enum: [none, avoid, replace], description: "With `avoid`, a target that fails runs is ranked after the others. `replace` also replaces a forwarded run that fails there, and needs `repeatable` in all accepted terms. Omitted, it keeps its stored value, and is `avoid` for a new route."}
             slow_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "With `on_failure`: the time after which a run counts as a failure of its target, 100 and more, or 0 for no limit. Omitted, it keeps its stored value."}
-            sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Omitted, it keeps its stored value; without one, `on_failure` implies `session`."}
+            sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Omitted, it keeps its stored value, and is `session` for a new route."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
-            redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
+            redact: {type: string, description: "The id of a ruleset of the tenant, that redacts what is sent to another organisation, or empty for none. Omitted, it keeps its stored value, and a new target in another organisation gets `pol_default` if there is none."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}

@@ -8710,7 +8710,7 @@ components:
             state: {type: string, enum: [valid, required, failing]}
             reason: {type: string}
             ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
-        warnings: {type: array, items: {type: string}, description: "Whether calls can leave without a route. After a put or a login, also what else may be wrong, such as parts of `input_schema` that inputs are not checked against."}
+        warnings: {type: array, items: {type: string}, description: "What may be wrong with the tool's secrets. After a put or a login, also what else may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:

@@ -55,7 +55,8 @@ or YAML. Choose up to 128 operations with --operation and --tag. All but GET and
 --unchecked-body, --omit, --header-argument and --response-header.
 To add a plain HTTP endpoint instead, use "agentos tools put".
 
-With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
+With --agent, the tool tool.NAME calls an agent. It passes the calling run's files on to an agent of your own
+organisation. If a peer may execute the calls, it does so only with --files.
 
 If the tool exists, it keeps wait_ms, retry_for_ms, config.tools, bind, send_caller and its approval settings, unless you change
 those (--approval never, --auto-approve none, --separate-approver=false). Everything else is replaced: give headers, OAuth and
@@ -216,26 +217,26 @@ type agentConfig struct {
 
 // agentToolFlags are the flags with which "tools add" makes a tool of an agent.
 type agentToolFlags struct {
-	config  agentConfig
-	name    cli.AgentName // as given with --agent
-	noFiles bool
-	schema  string
+	config agentConfig
+	name   cli.AgentName // as given with --agent
+	schema string
 }
 
 func (f *agentToolFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, local or reached by a route; may be ORG/AGENT")
 	flags.StringVar(&f.config.Organization, "organization", "",
-		"with --agent: the only organisation that may execute it; calls that match no route go there unredacted")
+		"with --agent: the only organisation that may execute it")
 	flags.BoolVar(&f.config.History, "history", false, "with --agent: each call sees the earlier calls of the same run")
-	flags.BoolVar(&f.noFiles, "no-files", false, "with --agent: don't pass on the files of the calling run")
+	cli.SwitchFlags(cmd, "files", "with --agent: pass on the files of the calling run, also to another organisation",
+		"with --agent: don't pass on the files of the calling run")
 	flags.StringVar(&f.schema, "output-schema", "", "with --agent: file with the JSON Schema that its answers must match")
 }
 
 // check refuses flags that belong to the other kind of tool.
 func (f *agentToolFlags) check(cmd *cobra.Command) error {
 	if f.config.AgentID == "" {
-		return refuseFlags(cmd, "requires --agent", "organization", "history", "no-files", "output-schema")
+		return refuseFlags(cmd, "requires --agent", "organization", "history", "files", "no-files", "output-schema")
 	}
 	if err := f.splitName(); err != nil {
 		return err
@@ -270,10 +271,9 @@ func refuseFlags(cmd *cobra.Command, problem string, names ...string) error {
 	return nil
 }
 
-// agentToolConfig returns the config that the flags describe.
+// agentToolConfig returns the config that the flags describe, except for withFiles.
 func agentToolConfig(a *cli.App, f *agentToolFlags) (_ json.RawMessage, err error) {
 	config := f.config
-	config.Files = !f.noFiles
 	if f.schema != "" {
 		if config.OutputSchema, err = a.ReadRequestFile(f.schema); err != nil {
 			return nil, err

@@ -50,6 +50,12 @@ func (o *addFlags) put(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID strin
 		return nil, err
 	}
 
+	if v.Kind == "agent" {
+		if v.Config, err = withFiles(cmd, c, v.Config, slot.before); err != nil {
+			return nil, err
+		}
+	}
+
 	slot.rules = o.rules
 	if o.api.doc == nil {
 		return slot.put(a, cmd, v)
@@ -169,9 +175,6 @@ func removedSettings(before, after *client.Tool) (names []string) {
 		if before.Kind == "rest" && !slices.ContainsFunc(after.Offers, func(a client.OfferedTool) bool { return a.ID == o.ID }) {
 			names = append(names, o.ID)
 		}
-	}
-	if before.Kind == "agent" && string(was["files"]) != "true" && string(is["files"]) == "true" {
-		names = append(names, "--no-files")
 	}
 	if before.Description != "" && after.Description == "" {
 		names = append(names, "description")

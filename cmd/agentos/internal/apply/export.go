@@ -104,7 +104,9 @@ func (e *export) add(a *cli.App, o storedObject) error {
 	}
 	base = e.unique(filepath.Join(o.noun+"s", base))
 	definition := slices.DeleteFunc(kindOf(o.noun).definition(o.all), func(m member) bool {
-		return slices.Contains([]string{"null", `""`, "{}", "false"}, string(m.value)) && m.name != "input_schema" && m.name != "output_schema"
+		isSchema := m.name == "input_schema" || m.name == "output_schema"
+		hasDefault := o.noun == nounRoute && peerSettingsOff().find(m.name) != nil
+		return slices.Contains([]string{"null", `""`, "{}", "false"}, string(m.value)) && !isSchema && !hasDefault
 	})
 	definition, err := rewrite(definition, func(f *field) (err error) {
 		switch text := decoded[string](f.value); {

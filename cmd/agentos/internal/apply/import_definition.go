@@ -61,6 +61,9 @@ func NewDefinition(noun, file string, line int, record []byte) (*Definition, err
 
 	d := &Definition{Noun: noun, ID: o.id, object: o, exported: all}
 	d.wanted = slices.Clone(o.definition)
+	if noun == nounRoute {
+		d.spellOutRoute()
+	}
 	return d, nil
 }
 
@@ -101,44 +104,55 @@ func (d *Definition) prepareToReplace(stored members) {
 	case nounSchedule:
 		o.status = statusPaused // which keeps a paused one paused, and leaves an active one active
 	case nounRoute:
-		d.turnOffRouteSettings(stored)
-		d.liftClassLimits(decoded[client.Route](stored.encode()))
-		o.definition = slices.Clone(d.wanted)
-	}
-}
-
-func (d *Definition) turnOffRouteSettings(stored members) {
-	off := members{
-		{"on_failure", rawjson.Quote("none")},
-		{"sticky", rawjson.Quote("principal")},
-		{"slow_after_ms", json.RawMessage("0")},
-	}
-
-	for _, m := range off {
-		if d.wanted.find(m.name) == nil && stored.find(m.name) != nil {
-			d.wanted = append(d.wanted, m)
+		if stored.find("slow_after_ms") != nil {
+			off := members{{"slow_after_ms", json.RawMessage("0")}}
+			d.wanted = withDefaults(d.wanted, off)
+			o.definition = withDefaults(o.definition, off)
 		}
 	}
 }
 
-// liftClassLimits gives the highest class to each target that would otherwise inherit a stored limit.
-func (d *Definition) liftClassLimits(stored client.Route) {
-	list := d.wanted.find("targets")
-	limited := slices.ContainsFunc(stored.Targets, func(t client.RouteTarget) bool { return t.MaxDataClassification != "" })
-	if list == nil || !limited {
-		return
+// peerSettingsOff returns the values that turn off a route's settings for peers.
+func peerSettingsOff() members {
+	return members{
+		{"redact", rawjson.Quote("")},
+		{"no_client_tools", json.RawMessage("false")},
+		{"adopt_timeout", json.RawMessage("false")},
+		{"restore_values", json.RawMessage("false")},
+	}
+}
+
+// spellOutRoute turns off by value what a route's record omits. Such a record has omitted the settings
+// that were off, and a put would give them their defaults.
+func (d *Definition) spellOutRoute() {
+	route := withDefaults(d.wanted, members{{"on_failure", rawjson.Quote("none")}, {"sticky", rawjson.Quote("principal")}})
+
+	leaves := false
+	if list := route.find("targets"); list != nil {
+		targets := decoded[[]json.RawMessage](list.value)
+		for i, raw := range targets {
+			if !decoded[client.RouteTarget](raw).Local {
+				targets[i] = withDefaults(parseMembers(raw), members{{"max_data_classification", rawjson.Quote("restricted")}}).encode()
+				leaves = true
+			}
+		}
+		list.value = rawjson.MustMarshal(targets)
 	}
 
-	targets := decoded[[]json.RawMessage](list.value)
-	for i, raw := range targets {
-		t := decoded[client.RouteTarget](raw)
-		storedWithoutLimit := slices.ContainsFunc(stored.Targets, func(was client.RouteTarget) bool {
-			return was.Organization == t.Organization && was.StackID == t.StackID && was.MaxDataClassification == ""
-		})
+	d.object.definition = withDefaults(route, peerSettingsOff())
+	d.wanted = route
+	if leaves { // otherwise a node shows only those that are on
+		d.wanted = slices.Clone(d.object.definition)
+	}
+}
 
-		if !t.Local && t.MaxDataClassification == "" && !storedWithoutLimit {
-			targets[i] = append(parseMembers(raw), member{"max_data_classification", rawjson.Quote("restricted")}).encode()
+// withDefaults returns a copy of an object, with those of defaults that it lacks.
+func withDefaults(object, defaults members) members {
+	all := slices.Clone(object)
+	for _, m := range defaults {
+		if all.find(m.name) == nil {
+			all = append(all, m)
 		}
 	}
-	list.value = rawjson.MustMarshal(targets)
+	return all
 }

@@ -12,15 +12,7 @@ import (
 // dependsOnRoutes reports whether the node's warnings about a step's object depend on the tenant's
 // routes. Later steps may change those, so some warnings of its put are premature.
 func (s *step) dependsOnRoutes() bool {
-	if s.object == nil {
-		return false
-	}
-
-	if s.Kind == nounTool && s.object.definition.text("kind") == "agent" {
-		tool := decoded[client.Tool](s.object.definition.encode())
-		return parseMembers(tool.Config).text("organization") != ""
-	}
-	return s.Kind == nounRoute
+	return s.object != nil && s.Kind == nounRoute
 }
 
 // readNotices returns the warnings about routing that a step's stored object has now.

@@ -117,7 +117,7 @@ func ResolveAgentID(ctx context.Context, c *client.Client, text string) (string,
 
 // acceptedOffer returns name as the catalog spells it, or an error unless the tenant has accepted that
 // offer. Only an accepted offer has a route for every run. Other routes may match only some runs, and
-// a run that names an organisation but matches no route would leave unredacted.
+// a run that names an organisation but matches no route would lack the accepted price.
 func acceptedOffer(ctx context.Context, c *client.Client, name AgentName) (AgentName, error) {
 	offer, err := c.GetCatalogEntry(ctx, name.Organization, name.ID)
 

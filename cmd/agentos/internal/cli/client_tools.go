@@ -1,8 +1,13 @@
 package cli
 
-// NoClientToolsUsage describes the flag --no-client-tools of the commands that write routes.
-const NoClientToolsUsage = "don't let peers see or call the tools that a chat client sends; " +
-	"an existing route keeps its setting when left out"
+import "github.com/spf13/cobra"
+
+// ClientToolsFlags adds --client-tools and --no-client-tools to a command that writes routes.
+func ClientToolsFlags(cmd *cobra.Command) {
+	SwitchFlags(cmd, "client-tools",
+		"let peers see and call the tools that a chat client sends, as a coding agent must",
+		"withhold the client's tools from peers; the default of a new route")
+}
 
 // FormatClientTools says whether a route's partners can call a client's tools.
 func FormatClientTools(withheld bool) string {

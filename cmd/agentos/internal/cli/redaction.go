@@ -2,7 +2,7 @@ package cli
 
 // RestoreValuesUsage describes the flag --restore-values of the commands that write routes.
 const RestoreValuesUsage = "send placeholders for redacted values, and put the values back into the peer's answers; " +
-	"an existing route keeps its setting when left out"
+	"on for a new route to a peer, unless you pass =false"
 
 // RedactionHelp says what the built-in rulesets remove, for the help of commands that choose one.
 const RedactionHelp = `The ruleset pol_default removes e-mail addresses, phone numbers, card numbers, IBANs, US social security numbers, IP

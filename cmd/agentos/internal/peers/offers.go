@@ -2,7 +2,6 @@ package peers
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 
@@ -56,12 +55,12 @@ func offersUseCommand(a *cli.App) *cobra.Command {
 		Long: `Accept a peer's offer: write a route with its current price, and pin its description and schemas. A higher price is
 refused until you use the offer again.
 
-What is sent is redacted, unless you pass --no-redact. With --restore-values, the answers get the redacted values back.
+The peer gets runs up to the class internal. What is sent is redacted, and the answers get the redacted values back.
 ` + cli.RedactionHelp + `
 
-The peer's agent can call any tool that a chat client sends with a run, unless you pass --no-client-tools. Leave that
-flag out only for an agent that needs the client's tools, such as a coding agent.`,
-		Example: "  agentos offers use globex/agt_summarizer --max-class internal --no-client-tools\n" +
+The peer's agent doesn't get the tools that a chat client sends with a run. Pass --client-tools for an agent that needs
+them, such as a coding agent.`,
+		Example: "  agentos offers use globex/agt_summarizer\n" +
 			"  agentos offers use globex/agt_summarizer --as-tool tool.summarize",
 		Args: cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -69,34 +68,18 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 			if err != nil {
 				return err
 			}
-			if cmd.Flags().Changed("no-client-tools") && !u.NoClientTools {
-				return cli.UsageError("to send the client's tools again, run 'agentos routes set ROUTE --no-client-tools=false'")
-			}
-			if cmd.Flags().Changed("restore-values") && !u.RestoreValues {
-				return cli.UsageError("to stop restoring values, run 'agentos routes set ROUTE --restore-values=false'")
+			if err := readSwitches(cmd, &u); err != nil {
+				return err
 			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
-				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
-				if err == nil && u.Also && len(used.Route.Targets) == 2 {
-					a.SuggestOnFailure(&used.Route)
-				}
-
-				switch {
-				case err != nil || used.Route.MaxClassFor(used.Entry.Organization) != "":
-				case slices.ContainsFunc(used.Route.Targets, func(t client.RouteTarget) bool {
-					return t.SellerTenantID != "" && t.Organization == used.Entry.Organization
-				}): // the data stays in this cluster
-				default:
-					a.Say("warning: %s can receive data of any class; use --max-class internal to keep confidential runs in your organisation",
-						cli.Escape(organization))
-				}
-				return used, err
+				return c.UseOffer(cmd.Context(), organization, agentID, u)
 			})
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&u.AsTool, "as-tool", "", "also create a tool with this id, with which your agents call the offered one")
-	flags.BoolVar(&u.NoFiles, "no-files", false, "with --as-tool: don't send the calling run's files")
+	cli.SwitchFlags(cmd, "files", "with --as-tool: send the calling run's files",
+		"with --as-tool: don't send the calling run's files; the default for another organisation")
 	flags.BoolVar(&u.History, "history", false, "with --as-tool: make the calls of one run a conversation")
 	flags.BoolVar(&u.Also, "also", false, "split the runs between the peer and your existing agent or route with this id")
 	flags.StringVar(&u.OnFailure, "on-failure", "", cli.OnFailureUsage)
@@ -105,10 +88,27 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 	cli.AliasFlag(flags, "ruleset", "policy")
 	flags.StringVar(&u.MaxDataClassification, "max-class", "", cli.MaxClassUsage)
 	flags.BoolVar(&u.RequireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
-	flags.BoolVar(&u.NoClientTools, "no-client-tools", false, cli.NoClientToolsUsage)
+	cli.ClientToolsFlags(cmd)
 	flags.BoolVar(&u.RestoreValues, "restore-values", false, cli.RestoreValuesUsage)
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this peer without redacting them")
 	return cmd
+}
+
+// readSwitches completes u with the settings that a flag can turn on or off.
+func readSwitches(cmd *cobra.Command, u *client.OfferUse) (err error) {
+	u.NoRestoreValues = cmd.Flags().Changed("restore-values") && !u.RestoreValues
+
+	if u.ClientTools, u.NoClientTools, err = cli.Switch(cmd, "client-tools"); err != nil {
+		return err
+	}
+	if u.Files, u.NoFiles, err = cli.Switch(cmd, "files"); err != nil {
+		return err
+	}
+
+	if cmd.Flags().Changed("files") && u.AsTool == "" {
+		return cli.UsageError("--files requires --as-tool")
+	}
+	return nil
 }
 
 func usedOfferRows(t *cli.Table, used *client.UsedOffer) {

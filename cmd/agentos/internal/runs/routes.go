@@ -27,11 +27,8 @@ func routesCommand(a *cli.App) *cobra.Command {
 			redaction := perPeer(&v, func(target client.RouteTarget) string {
 				return cmp.Or(t.Redaction(*cmp.Or(target.Redact, &v.Redact)), "none")
 			})
-			maxClass := perPeer(&v, func(target client.RouteTarget) string {
-				return cmp.Or(target.MaxDataClassification, "any")
-			})
 
-			t.Row(v.ID, cli.FormatMatch(v.Match), targets(v.Targets), waitLimit(v.LostAfterMS), redaction, maxClass)
+			t.Row(v.ID, cli.FormatMatch(v.Match), targets(v.Targets), waitLimit(v.LostAfterMS), redaction, perPeer(&v, maxClass))
 		},
 	}
 	return cli.Group(
@@ -39,10 +36,10 @@ func routesCommand(a *cli.App) *cobra.Command {
 			Use: "routes", Short: "Manage and explain where a tenant's runs are placed",
 			Long: `Manage where a tenant's runs are placed. A route splits runs by weight between this cluster, single
 nodes and peers. Of the routes that match a run, the most specific one applies. Without one, a run stays in this
-cluster, unless its request or its tool names an organisation: then it goes there unredacted.`,
+cluster, unless its request or its tool names an organisation: it then has the protection of a new route.`,
 			Example: `  agentos routes list
   agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
-  agentos routes set rte_summaries --ruleset pol_default
+  agentos routes set rte_summaries --to globex --to local=0
   agentos routes explain --agent agt_globex_summarizer_v1`,
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
@@ -68,8 +65,8 @@ func routeRows(t *cli.Table, v *client.Route) {
 		if a := target.Announced; a != nil {
 			t.Row("accepted future price", cli.FormatPrice(a.Terms)+", from "+a.From.UTC().Format(time.RFC3339))
 		}
-		if target.MaxDataClassification != "" {
-			t.Row("max class", target.MaxDataClassification)
+		if !target.Local {
+			t.Row("max class", maxClass(target))
 		}
 		if target.Redact != nil {
 			t.Row("this peer gets", "everything "+redactionExposure(t.Redaction(*target.Redact)))
@@ -142,6 +139,11 @@ func perPeer(route *client.Route, setting func(client.RouteTarget) string) strin
 		return values[0]
 	}
 	return strings.Join(named, ", ")
+}
+
+// maxClass describes a target's limit on the data class.
+func maxClass(target client.RouteTarget) string {
+	return cmp.Or(target.MaxDataClassification, "restricted")
 }
 
 // waitLimit describes how long a route lets a run wait.

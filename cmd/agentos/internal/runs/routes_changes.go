@@ -86,7 +86,7 @@ func targetSettings(route *client.Route, target client.RouteTarget) []setting {
 
 	list := []setting{
 		{"ruleset for " + name, cmp.Or(routeedit.RulesetOf(route, target), "none")},
-		{"max class for " + name, cmp.Or(target.MaxDataClassification, "any")},
+		{"max class for " + name, maxClass(target)},
 	}
 	if target.Terms != nil {
 		list = append(list, setting{"accepted price of " + name, cli.FormatPrice(*target.Terms)})

@@ -21,7 +21,7 @@ type routeFlags struct {
 	labels, capabilities, to         []string
 	weights                          []string
 	lostAfter, maxHold, slowAfter    time.Duration
-	requireReceipts, noClientTools   bool
+	requireReceipts                  bool
 	restoreValues, adoptTimeout      bool
 }
 
@@ -30,20 +30,21 @@ func (f *routeFlags) add(a *cli.App, cmd *cobra.Command) {
 	cli.DefinitionFlags(cmd, &f.file, "JSON or YAML file")
 	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORG, ORG/NODE, node:NODE or local, with =WEIGHT; may be repeated")
 	a.CompleteTargets(cmd, "to")
-	flags.StringVar(&f.agent, "agent", "", "match runs of this agent")
+	flags.StringVar(&f.agent, "agent", "", `match runs of this agent; "" means every agent`)
 	flags.StringArrayVar(&f.labels, "label", nil, "match runs with this label, KEY=VALUE; may be repeated")
 	flags.StringVar(&f.tier, "tier", "", "match runs of this model tier")
 	flags.StringVar(&f.region, "region", "", "match runs that are bound to this region")
 	flags.StringVar(&f.class, "class", "", "match runs with data of this class")
 	flags.StringArrayVar(&f.capabilities, "capability", nil, "capability that every target must have; may be repeated")
-	flags.StringVar(&f.redact, "ruleset", "", "ruleset that redacts what is sent to another organisation, such as pol_default")
+	flags.StringVar(&f.redact, "ruleset", "",
+		`ruleset that redacts what is sent to another organisation, or "" for none; pol_default for a new route`)
 	cli.AliasFlag(flags, "ruleset", "redact")
 	flags.StringVar(&f.maxClass, "max-class", "", cli.MaxClassUsage)
 	flags.BoolVar(&f.requireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
-	flags.BoolVar(&f.noClientTools, "no-client-tools", false, cli.NoClientToolsUsage)
+	cli.ClientToolsFlags(cmd)
 	flags.BoolVar(&f.restoreValues, "restore-values", false, cli.RestoreValuesUsage)
 	flags.BoolVar(&f.adoptTimeout, "adopt-timeout", false,
-		"give runs without a timeout the time limit of the peer's agent")
+		"give runs without a timeout the time limit of the peer's agent; on for a new route, unless you pass =false")
 	flags.DurationVar(&f.lostAfter, "lost-after", 0,
 		"how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
 	flags.DurationVar(&f.maxHold, "max-hold", 0,
@@ -52,9 +53,9 @@ func (f *routeFlags) add(a *cli.App, cmd *cobra.Command) {
 	flags.StringArrayVar(&f.weights, "weight", nil, "new weight of one target, TARGET=WEIGHT; may be repeated")
 	flags.StringVar(&f.onFailure, "on-failure", "", cli.OnFailureUsage)
 	flags.DurationVar(&f.slowAfter, "slow-after", 0,
-		"with --on-failure: how long a run may take before it counts as a failure of its target; 0 turns that off")
+		"how long a run may take before it counts as a failure of its target; 0 turns that off")
 	flags.StringVar(&f.sticky, "sticky", "",
-		"which runs stay with one target: session, user or principal")
+		"which runs stay with one target: session (the default), user or principal")
 }
 
 // check refuses the values and combinations that no route can have.
@@ -87,7 +88,6 @@ func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err e
 		Ruleset:           ifGiven(cmd, "ruleset", f.redact),
 		MaxClass:          ifGiven(cmd, "max-class", f.maxClass),
 		RequireReceipts:   ifGiven(cmd, "require-receipts", f.requireReceipts),
-		NoClientTools:     ifGiven(cmd, "no-client-tools", f.noClientTools),
 		RestoreValues:     ifGiven(cmd, "restore-values", f.restoreValues),
 		AdoptTimeout:      ifGiven(cmd, "adopt-timeout", f.adoptTimeout),
 		LostAfterMS:       ifGiven(cmd, "lost-after", f.lostAfter.Milliseconds()),
@@ -96,6 +96,14 @@ func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err e
 		OnLost:            ifGiven(cmd, "on-lost", f.onLost),
 		OnFailure:         ifGiven(cmd, "on-failure", f.onFailure),
 		Sticky:            ifGiven(cmd, "sticky", f.sticky),
+	}
+
+	sends, withholds, err := cli.Switch(cmd, "client-tools")
+	if err != nil {
+		return nil, err
+	}
+	if sends || withholds {
+		change.NoClientTools = &withholds
 	}
 
 	if change.Labels, err = labelFlags(withoutEmpty(f.labels)); err != nil {
@@ -149,14 +157,4 @@ func targetFlags(flag string, values []string) (list []client.RouteTarget, err e
 		list = append(list, target)
 	}
 	return list, nil
-}
-
-// advise says what to consider after a route was stored. former is nil if the route is new.
-func (f *routeFlags) advise(a *cli.App, former, put *client.Route) {
-	a.WarnOfApply(put.ID, put.ManagedBy)
-
-	hadChoice := former != nil && len(former.Targets) >= 2
-	if f.file == "" && !hadChoice && len(put.Targets) >= 2 {
-		a.SuggestOnFailure(put)
-	}
 }

@@ -23,10 +23,12 @@ To change an existing route, use "routes set", which keeps everything that you d
 --to names a target and may be repeated: an organisation, "ORG/NODE", "node:NODE" or "local". Append "=WEIGHT" to set
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
-With --to, an existing route loses its match, its ruleset, --max-hold, --lost-after and --on-lost unless you repeat
-them. It keeps an offer that it has accepted from a target for the same agent, and that offer's redaction. It also keeps
-class limits, --on-failure, --sticky and --adopt-timeout. If a put has widened the match or removed a protection, it
-prints the command that restores the former route.
+A new route to a peer needs a match, such as --agent. The peer gets runs up to the class internal, redacted by
+pol_default and without the client's tools, and the values are restored in its answers.
+
+With --to, an existing route loses its match, --max-hold, --lost-after and --on-lost unless you repeat them. It keeps
+its other settings, and an offer that it has accepted from a target for the same agent. If a put has widened the match
+or removed a protection, it prints the command that restores the former route.
 
 Without --to, --file and the flags that match runs, put works like "routes set", but --weight can add only local,
 and --ruleset must not be empty.
@@ -35,14 +37,11 @@ and --ruleset must not be empty.
 
 If several routes match a run, only the winner's ruleset and class limit apply. A warning names the winner.
 
-With --on-failure avoid, a target that fails three runs in a row gets only trials until one completes. With
---on-failure replace, a run that fails at a peer also starts again at the next target. --on-lost replace does that for
-a run whose peer is lost. A replaced run's work may be done twice.
-
---on-failure implies --sticky session, unless --sticky is given or stored. One caller's runs then follow the weights,
-and a conversation stays with its target.`,
-		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex --ruleset pol_default
-  agentos routes put rte_canary --agent agt_triage --to local=95 --to globex=5 --on-failure avoid --ruleset pol_default
+One caller's runs follow the weights, and a conversation stays with its target. A target that fails three runs in a row
+gets only trials until one completes. With --on-failure replace, a run that fails at a peer also starts again at the
+next target. --on-lost replace does that for a run whose peer is lost. A replaced run's work may be done twice.`,
+		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
+  agentos routes put rte_canary --agent agt_triage --to local=95 --to globex=5
   agentos routes put rte_eu --file route.yaml`,
 		Args: cli.ExactArgs(1, "one route id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -62,7 +61,7 @@ and a conversation stays with its target.`,
 				if err := a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) }); err != nil {
 					return err
 				}
-				f.advise(a, former, put)
+				a.WarnOfApply(put.ID, put.ManagedBy)
 				return nil
 			})
 		},
@@ -78,14 +77,17 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 		for _, name := range []string{
 			"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class",
 			"require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout", "weight", "on-failure",
-			"slow-after", "sticky",
+			"slow-after", "sticky", "client-tools",
 		} {
 			if cmd.Flags().Changed(name) {
 				return v, cli.UsageError("%s: --file can't be used with --%s; set the value in the file",
 					cmd.CommandPath(), name)
 			}
 		}
-		err := a.ReadDefinition(cmd, f.file, "route", &v)
+
+		var definition client.RouteDefinition
+		err := a.ReadDefinition(cmd, f.file, "route", &definition)
+		v = *definition.AsRoute()
 		v.ID, v.TenantID, v.ManagedBy = "", "", "" // given by the argument, the key and apply
 		return v, err
 	}
@@ -93,7 +95,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	changed := cmd.Flags().Changed
 	partial := []string{
 		"lost-after", "on-lost", "max-class", "require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout",
-		"weight", "on-failure", "slow-after", "sticky", "ruleset",
+		"weight", "on-failure", "slow-after", "sticky", "ruleset", "client-tools",
 	}
 	edits := slices.ContainsFunc(partial, changed) && !slices.ContainsFunc(matching, changed)
 	endsRedaction := changed("ruleset") && f.redact == "" // as in a script whose variable is unset
@@ -113,12 +115,20 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	if err != nil {
 		return v, err
 	}
+	sends, withholds, err := cli.Switch(cmd, "client-tools")
+	if err != nil {
+		return v, err
+	}
+
+	v.Explicit = client.RouteFields{
+		Redact: changed("ruleset"), NoClientTools: sends, AdoptTimeout: changed("adopt-timeout"), RestoreValues: changed("restore-values"),
+	}
 	v.Match = client.RouteMatch{
 		AgentID: f.agent, Labels: labels, ModelTier: f.tier, Region: f.region, DataClassification: f.class, RequiredCapabilities: f.capabilities,
 	}
 	v.LostAfterMS = f.lostAfter.Milliseconds()
 	v.MaxHoldMS = f.maxHold.Milliseconds()
-	v.NoClientTools = f.noClientTools
+	v.NoClientTools = withholds
 	v.RestoreValues = f.restoreValues
 	v.AdoptTimeout = f.adoptTimeout
 	v.Redact, v.OnLost, v.RequireReceipts = f.redact, f.onLost, f.requireReceipts
@@ -151,8 +161,12 @@ func putRoute(
 	isNew := fault.Is(err, fault.NotFound) && len(f.to) > 0
 
 	switch {
-	case f.file != "" || isNew: // a file also replaces a route that can't be read
+	case f.file != "": // a file also replaces a route that can't be read
 		put, err = c.PutRoute(cmd.Context(), routeID, *v)
+	case isNew:
+		if err = requireMatch(cmd, c, v); err == nil {
+			put, err = c.PutRoute(cmd.Context(), routeID, *v)
+		}
 	case err != nil:
 	case len(f.to) > 0:
 		put, err = replaceRoute(cmd, c, *v, former)
@@ -160,6 +174,27 @@ func putRoute(
 		put, err = putPart(cmd, c, v, former, f)
 	}
 	return former, put, err
+}
+
+// requireMatch refuses a new route that would send the runs of all agents to a peer, unless --agent ""
+// asks for that.
+func requireMatch(cmd *cobra.Command, c *cli.Conn, v *client.Route) error {
+	m := &v.Match
+	restricts := len(m.Labels) > 0 || m.ModelTier != "" || m.Region != "" || m.DataClassification != ""
+	if restricts || cmd.Flags().Changed("agent") || !leavesCluster(v) {
+		return nil
+	}
+
+	nodes, err := knownNodes(cmd.Context(), c, &routeedit.Change{Targets: v.Targets})
+	if err != nil {
+		return err
+	}
+
+	isPeer := func(target client.RouteTarget) bool { return !routeedit.StaysInOrganization(target, nodes) }
+	if slices.ContainsFunc(v.Targets, isPeer) {
+		return cli.UsageError(`a new route to a peer requires --agent or another match; --agent "" routes every agent`)
+	}
+	return nil
 }
 
 // putPart edits a stored route as "routes set" does, and leaves what it has asked for in asked. It adds
@@ -182,37 +217,18 @@ func putPart(cmd *cobra.Command, c *cli.Conn, asked, stored *client.Route, f *ro
 	}
 
 	*asked = *edited
-	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), stored.ID, *edited)
+	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), stored.ID, change.Request(edited))
 }
 
 // replaceRoute puts v in the place of a stored route. What "offers use" has written into that is kept,
 // and the put then fails if somebody else changes the route in between.
 func replaceRoute(cmd *cobra.Command, c *cli.Conn, v client.Route, stored *client.Route) (*client.Route, error) {
-	changed := cmd.Flags().Changed
-	if !changed("require-receipts") {
+	if !cmd.Flags().Changed("require-receipts") {
 		v.RequireReceipts = stored.RequireReceipts
-	}
-	if !changed("no-client-tools") {
-		v.NoClientTools = stored.NoClientTools
-	}
-	if !changed("restore-values") {
-		v.RestoreValues = stored.RestoreValues
-	}
-	if !changed("adopt-timeout") {
-		v.AdoptTimeout = stored.AdoptTimeout
 	}
 
 	if !keepTerms(&v, stored) {
 		return c.PutRoute(cmd.Context(), stored.ID, v)
-	}
-
-	if !changed("ruleset") {
-		v.Redact = stored.Redact
-		for i := range v.Targets {
-			if own := stored.RedactionFor(v.Targets[i].Organization); own != v.Redact && v.Targets[i].Organization != "" {
-				v.Targets[i].Redact = &own
-			}
-		}
 	}
 	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), stored.ID, v)
 }

@@ -27,8 +27,8 @@ func routesSetCommand(a *cli.App) *cobra.Command {
 stays keeps its accepted offer, ruleset and class limit, and its weight unless you give one. --weight changes one
 target's weight, or adds a known peer or local. A target of weight 0 is only a fallback.
 
-A new target gets the ruleset of the others and their strictest class limit. If they have different rulesets, or the
-route has no peer yet, the command changes nothing and names the flag that you must add.
+A new peer gets the ruleset of the others, or else pol_default, and the class limit internal, or their stricter one. If
+they have different rulesets, the command changes nothing and names the flag that you must add.
 
 --ruleset and --max-class apply to every target, also to one with a setting of its own. --ruleset "" turns redaction
 off, and --max-class restricted lifts the limit.
@@ -36,9 +36,9 @@ off, and --max-class restricted lifts the limit.
 --label and --capability add to the match. An empty value, as in --label "" or --tier "", removes that part of the
 match. The agent of a route with accepted offers can't be changed.
 
---on-failure implies --sticky session, unless --sticky is given or stored. --on-failure none also ends --slow-after.`,
+--on-failure none also ends --slow-after.`,
 		Example: `  agentos routes set rte_summaries --to globex --to local=0
-  agentos routes set rte_summaries --ruleset pol_default --max-class internal
+  agentos routes set rte_summaries --max-class confidential --client-tools
   agentos routes set rte_canary --weight local=50 --weight globex=50
   agentos routes set rte_globex_agt_summarizer --on-failure replace --lost-after 30s --on-lost replace`,
 		Args: cli.ExactArgs(1, "one route id"),
@@ -53,7 +53,7 @@ match. The agent of a route with accepted offers can't be changed.
 			}
 
 			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
-				return setRoute(cmd.Context(), a, c, args[0], change, &f)
+				return setRoute(cmd.Context(), a, c, args[0], change)
 			})
 		},
 	}
@@ -88,7 +88,7 @@ func (f *routeFlags) checkSet(cmd *cobra.Command) error {
 }
 
 // setRoute changes a route, unless somebody else changes it in between, and prints the difference.
-func setRoute(ctx context.Context, a *cli.App, c *cli.Conn, routeID string, change *routeedit.Change, f *routeFlags) error {
+func setRoute(ctx context.Context, a *cli.App, c *cli.Conn, routeID string, change *routeedit.Change) error {
 	nodes, err := knownNodes(ctx, c, change)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func setRoute(ctx context.Context, a *cli.App, c *cli.Conn, routeID string, chan
 
 	put := former
 	if !reflect.DeepEqual(edited, former) {
-		if put, err = c.With(client.Call{IfMatch: c.ETag()}).PutRoute(ctx, routeID, *edited); err != nil {
+		if put, err = c.With(client.Call{IfMatch: c.ETag()}).PutRoute(ctx, routeID, change.Request(edited)); err != nil {
 			return err
 		}
 	}
@@ -124,7 +124,7 @@ func setRoute(ctx context.Context, a *cli.App, c *cli.Conn, routeID string, chan
 	if err := a.PrintResponse(c, func(t *cli.Table) { changeRows(t, former, put) }); err != nil {
 		return err
 	}
-	f.advise(a, former, put)
+	a.WarnOfApply(put.ID, put.ManagedBy)
 	return nil
 }
 

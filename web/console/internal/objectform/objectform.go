@@ -141,7 +141,7 @@ func Route(definition json.RawMessage) form.Fields {
 	}
 
 	fields := append(form.Fields{agent}, targetFields(targets)...)
-	fields = append(fields, failoverFields(definition)...)
+	fields = append(fields, failoverFields()...)
 	return append(fields, form.Fields{
 		{
 			Name: "redact", Label: "Redaction ruleset", Placeholder: "no redaction", Options: form.Options("pol_default"),
@@ -184,18 +184,13 @@ func Route(definition json.RawMessage) form.Fields {
 
 // failoverFields returns a route's fields for failing targets and affinity. A put keeps those that it omits,
 // so the form turns a stored one off by value.
-func failoverFields(definition json.RawMessage) form.Fields {
-	keepUsing := "none"
-	if form.Get(definition, "on_failure") == nil {
-		keepUsing = ""
-	}
-
+func failoverFields() form.Fields {
 	return form.Fields{
 		{
 			Name: "on_failure", Label: "Action when a target’s runs fail", Kind: form.Select,
 			Options: []form.Option{
-				{Value: keepUsing, Label: "keep using the target"},
 				{Value: "avoid", Label: "prefer the other targets"},
+				{Value: "none", Label: "keep using the target"},
 				{Value: "replace", Label: "prefer the other targets, and start failed runs again"},
 			},
 			Hint: "An avoided target gets a few trial runs, and its share back when it works. " +
@@ -209,7 +204,6 @@ func failoverFields(definition json.RawMessage) form.Fields {
 		},
 		{
 			Name: "sticky", Label: "Runs that stay at one target", Kind: form.Select,
-			Placeholder: "automatic: by session if failing targets are avoided",
 			Options: []form.Option{
 				{Value: "principal", Label: "those of one conversation, user or API key’s principal"},
 				{Value: "session", Label: "those of one conversation or session"},

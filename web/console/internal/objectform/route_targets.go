@@ -69,6 +69,7 @@ func targetFields(targets []client.RouteTarget) (fields form.Fields) {
 		if !target.Local {
 			limit := dataClass(at + "max_data_classification")
 			limit.Label += " to " + label
+			limit.Placeholder = "" // a put keeps a limit that it omits, so restricted stands for none
 			if i > 0 {
 				limit.Hint = ""
 			}
@@ -89,7 +90,7 @@ func targetFields(targets []client.RouteTarget) (fields form.Fields) {
 }
 
 func newTargetFields() form.Fields {
-	const inherited = "as for the other targets"
+	const inherited = "the default"
 
 	limit := dataClass(newTarget + ".max_data_classification")
 	limit.Label = "Highest data class for the new target"
@@ -101,7 +102,7 @@ func newTargetFields() form.Fields {
 		{
 			Name: newTarget + ".name", Label: "Add a target", Placeholder: "an organisation, or local", Half: true,
 			Options: []form.Option{{Value: "local", Label: "this cluster"}},
-			Hint:    "A new target gets the ruleset of the other targets, and their strictest limit on the data class.",
+			Hint:    "A new peer gets the ruleset of the other targets, or else pol_default, and data up to the class internal.",
 		},
 		{
 			Name: newTarget + ".weight", Label: "Weight of the new target", Kind: form.Number, Placeholder: "1", Half: true,
@@ -139,6 +140,7 @@ func SettleRoute(shown, edited json.RawMessage, nodes func() []client.KnownPeer)
 	var change routeedit.Change
 	if ruleset := form.GetText(edited, "redact"); ruleset != form.GetText(shown, "redact") {
 		change.Ruleset = &ruleset
+		edited = form.Set(edited, "redact", rawjson.Quote(ruleset)) // a put keeps a ruleset that it omits
 	}
 
 	retargets := edits.Added.Name != "" || len(edits.Removed) > 0
@@ -169,7 +171,24 @@ func SettleRoute(shown, edited json.RawMessage, nodes func() []client.KnownPeer)
 	if err != nil {
 		return edited, refusal(err, edits.Added.Name != "")
 	}
+
+	if edits.Added.Name != "" {
+		edited = omitUnchangedOff(shown, edited)
+	}
 	return form.Set(edited, "targets", rawjson.MustMarshal(changed.Targets)), nil
+}
+
+// omitUnchangedOff removes the protections that were off already. The node keeps them off, unless a new
+// peer needs their defaults.
+func omitUnchangedOff(shown, edited json.RawMessage) json.RawMessage {
+	for _, name := range []string{"redact", "no_client_tools", "restore_values", "adopt_timeout"} {
+		value := string(form.Get(edited, name))
+		isOff := value == `""` || value == "false"
+		if isOff && value == string(form.Get(shown, name)) {
+			edited = form.Set(edited, name, nil)
+		}
+	}
+	return edited
 }
 
 // wanted returns the targets that remain, and the new one.
