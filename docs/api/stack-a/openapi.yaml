@@ -6780,7 +6780,7 @@ components:
             timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, x-agentos-default: 180000, description: "Counts from `created_at`."}
             max_steps: {type: integer, minimum: 1, maximum: 1000, x-agentos-default: 30}
             stream_events: {type: boolean, x-agentos-default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
-            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, x-agentos-default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
+            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How much time waiting for calls may add to `timeout_ms`. If neither of the two is given, nor the agent's `max_wait_ms`, waiting for people may add 24 hours."}
             max_parallel_calls: {type: integer, minimum: 1, maximum: 16, x-agentos-default: 1, description: How many tool calls of one answer may go on at a time.}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations the run and the runs below it may cross. With 2 or more, a partner's agent may subcontract."}
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: What the run and all runs below it may cost.}
@@ -8143,7 +8143,7 @@ components:
         timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. A run that takes longer fails with `timeout`. `max_wait_ms` allows extra time for waiting. Default: `180000`."}
         max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. A run that needs more steps fails with `step_limit`. Default: `30`."}
         stream_events: {type: boolean, description: "With `false`, the model's text isn't streamed while it is being generated: the run has no `model.delta` events. Default: `true`."}
-        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How long a run may be paused, for example until a person approves a tool call or answers a question, before the waiting counts against `timeout_ms`. This default doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
+        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How long a run may be paused, for example until a person approves a tool call or answers a question, before the waiting counts against `timeout_ms`. This default doesn't apply to a request that sets its own `timeout_ms`. Left out: waiting for people may take 24 hours, and other waiting counts."}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one call at a time unless both organisations support pausing a forwarded run (the protocol feature `run_waiting`). Default: `1`."}
         max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many times in a row a run and its child runs may be forwarded to another organisation. If the field is not set, the limit is three. Within the limit, a partner's agent may subcontract (call an agent of a further organisation) only with your consent. Under an offer, the terms that you accepted must allow subcontracting. Without an offer, setting this field gives the consent."}
         max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs (the runs of agents that it calls), in US dollars. A run that can't afford its next model call fails with `quota_exceeded`. Default: no limit."}
@@ -8193,7 +8193,7 @@ components:
             temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             timezone: {type: string, description: "An IANA time zone, such as `Europe/Berlin`. If it is set, the current date in this zone is appended to the instructions."}
-            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share a memory, the key-value store that the built-in tools `tool.kv.get` and `tool.kv.put` read and write. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, without which a run can't use the memory. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: the runs of all the tenant's agents that have this setting."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], description: "Which runs share a memory, the key-value store that the built-in tools `tool.kv.get` and `tool.kv.put` read and write. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, without which a run can't use the memory. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: the runs of all the tenant's agents that have this setting. Left out: a run with a `context.user_id` writes to that user's memory, and reads there and then in the tenant's; other runs use the tenant's."}
             summarize_context: {type: boolean, description: "When a run's messages no longer fit the model's context window, the node trims older messages. With `true`, the model summarises the trimmed part. Each summary counts towards the run's `max_steps`. Default: `false`."}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
@@ -8240,7 +8240,7 @@ components:
         temperature: {type: number, minimum: 0, maximum: 2}
         reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max]}
         timezone: {type: string, description: The time zone in which its model is told the date.}
-        memory_owner: {type: string, enum: [run, user, agent, partner], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
+        memory_owner: {type: string, enum: [run, user, agent, partner, tenant], description: "Whose memory the built-in tools of its runs use. Left out: that of a run's user, or else the tenant's."}
         summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
@@ -8812,7 +8812,7 @@ components:
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
-        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, a trigger's tools that need no approval, and approvals without `max_wait_ms`. After a resume: an owner that lacks the rights for the runs."}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, and a trigger's tools that need no approval. After a resume: an owner that lacks the rights for the runs."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:
@@ -9990,7 +9990,7 @@ components:
               additionalProperties: {type: string}
               description: "Sent with every request. The values are encrypted and never shown. Left out: the headers before it, if the server is the same; an empty object removes them."
             ca_pem: {type: string, nullable: true, description: "Certificates of authorities that are trusted for this backend beside the node's. Left out: those before it, if the server is the same; an empty text removes them."}
-            exclusive: {type: boolean, nullable: true, description: "Whether only the backend's tenants can use it. With it, `tenants` replace the previous ones. Left out: as before, and `tenants` are added."}
+            exclusive: {type: boolean, nullable: true, description: "Whether only the backend's tenants can use it. With it, `tenants` replace the previous ones. Left out: true for a new backend with `tenants`; otherwise as before, and `tenants` are added."}
             idle_timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long the server may be silent during a call; 10 minutes when left out."}
             model_settings:
               type: object

@@ -1243,8 +1243,8 @@ components:
       name: Idempotency-Key
       in: header
       description: >-
-        Stands for the `request_id` of a call that has none. An answer of a model is not kept and not replayed, but the same
-        request of the same principal under the same id is billed once within 10 minutes.
+        Stands for the `request_id` of a call that has none. An answer of a model is not kept and not replayed, so each
+        repetition is a new call, and counts.
       schema: {type: string, minLength: 1, maxLength: 256}
 
   headers:
@@ -1381,7 +1381,7 @@ components:
           maxItems: 1
           items: {type: string, enum: [text]}
         service_tier: {type: string, enum: [auto, default], nullable: true}
-        request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
+        request_id: {type: string, nullable: true, description: "AgentOS's own: identifies the call. A repetition is a new call, and counts."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -1713,7 +1713,7 @@ components:
           nullable: true
           description: '`base64` is the vector as little-endian 32-bit floats.'
         dimensions: {type: integer, minimum: 1, nullable: true, description: "Asks for shorter vectors. More than the model has is 400."}
-        request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
+        request_id: {type: string, nullable: true, description: "AgentOS's own: identifies the call. A repetition is a new call, and counts."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -1974,7 +1974,7 @@ components:
         top_logprobs: {type: integer, enum: [0], nullable: true}
         presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
         frequency_penalty: {type: number, nullable: true, description: "From -2 to 2."}
-        request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
+        request_id: {type: string, nullable: true, description: "AgentOS's own: identifies the call. A repetition is a new call, and counts."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -2168,7 +2168,7 @@ components:
       type: object
       required: [operation, input]
       properties:
-        request_id: {type: string, nullable: true, description: "Left out, one is made. The same request under the same id within 10 minutes is billed once."}
+        request_id: {type: string, nullable: true, description: "Left out, one is made. A repetition is a new call, and counts."}
         operation: {$ref: "#/components/schemas/Capability"}
         model_ref: {type: string, default: "tier:fast", nullable: true, description: "A model_ref."}
         requirements: {$ref: "#/components/schemas/Requirements"}
