@@ -16,9 +16,9 @@ func (c *call) marks(r model.RouteTaken, o model.PolicyOutcome) {
 	c.w.Header().Set("X-AgentOS-Policy", o.Decision)
 }
 
-// billOnce uses the idempotency key as the request id of a call that has none. A model's answer is neither stored nor replayed,
-// but requests with the same id are billed once.
-func (c *call) billOnce(requestID *string) {
+// defaultRequestID uses the idempotency key as the request id of a call that has none. A model's answer is
+// neither stored nor replayed, so each repetition is a call of its own, and counts.
+func (c *call) defaultRequestID(requestID *string) {
 	if *requestID == "" {
 		*requestID = c.key
 	}
@@ -50,7 +50,7 @@ func (c *call) embeddings() error {
 	if err != nil {
 		return err
 	}
-	c.billOnce(&embed.Request().RequestID)
+	c.defaultRequestID(&embed.Request().RequestID)
 	r, err := c.s.o.Models.Embed(c.ctx(), caller, embed.Request())
 	if err != nil {
 		return err

@@ -92,7 +92,7 @@ func (c *call) serveExchange(x Exchange, info AnswerInfo, save saveResult) (err 
 	if err != nil {
 		return err
 	}
-	c.billOnce(&req.RequestID)
+	c.defaultRequestID(&req.RequestID)
 	c.passThrough(req)
 	complete, written, err := c.producer(caller, req, chainOf(x, info), x.Streams())
 	if err != nil {

@@ -131,7 +131,7 @@ func (c *call) invocation() (*invocation, error) {
 	case v.Request.Input == nil:
 		return nil, fault.Invalid("request.input", "request.input is missing.")
 	}
-	c.billOnce(&v.Request.RequestID)
+	c.defaultRequestID(&v.Request.RequestID)
 	return &v, nil
 }
 

@@ -12,21 +12,17 @@ import (
 // toollessWarnings warns of those models of one backend that can't call tools.
 func toollessWarnings(models []model.Info) []string {
 	var ids []string
-	consequence := "calls with tools fail"
 	for i := range models {
 		if models[i].LacksTools() {
 			ids = append(ids, models[i].ID)
-		}
-		if models[i].DropsTools {
-			consequence = "the tools are dropped, and the model may invent its answer"
 		}
 	}
 	if len(ids) == 0 {
 		return nil
 	}
 
-	return []string{fmt.Sprintf("%s can't call tools, which agents with tools need. Unless the tier has a model that can, %s.",
-		fault.Enumerate(ids), consequence)}
+	return []string{fmt.Sprintf("%s can't call tools, which agents with tools need. Unless the tier has a model that can, "+
+		"calls with tools fail.", fault.Enumerate(ids))}
 }
 
 // toolSupportWarnings warns of an agent with tools whose model can't call them. Like functionWarnings,
@@ -47,11 +43,7 @@ func (c *call) toolSupportWarnings(a *agent.Agent) []string {
 	}
 
 	route := explained.Decision
-	switch {
-	case len(route.Candidates) > 0 && route.Candidates[0].LacksTools():
-		return []string{fmt.Sprintf("No model for %s can call tools; the agent's tools will be dropped, and the model may "+
-			"invent its answers.", route.ModelRef)}
-	case len(route.Candidates) == 0 && slices.ContainsFunc(route.Considered, failsOnTools):
+	if len(route.Candidates) == 0 && slices.ContainsFunc(route.Considered, failsOnTools) {
 		return []string{fmt.Sprintf("No model for %s can call tools; runs of this agent will fail.", route.ModelRef)}
 	}
 	return nil

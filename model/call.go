@@ -201,7 +201,7 @@ func (c *chatCall) stream(t *try, m *candidate, sink func(Delta) error, more boo
 	isRun := c.caller.RunID != "" // which streams nothing but text
 	t.filter = c.rules.Stream()
 	t.out = relay{sink: sink, now: c.g.now, omitReasoning: c.req.OmitReasoning || isRun, patient: more, start: func() *Start {
-		return &Start{Input: *cmp.Or(t.trace.Input, &Usage{InputTokens: m.roughInput()}), Ignored: t.ignored(m)}
+		return &Start{Input: *cmp.Or(t.trace.Input, &Usage{InputTokens: m.roughInput()}), Ignored: t.trace.Ignored}
 	}}
 	emit := t.out.emit
 	return func(d Delta) error {
@@ -209,6 +209,9 @@ func (c *chatCall) stream(t *try, m *candidate, sink func(Delta) error, more boo
 			t.answers()
 		}
 		t.begun = true
+		t.out.refusing = t.out.refusing || d.Refusal
+		d.Refusal = false // the relay marks the text that policy has cleared
+
 		d, full := t.clip.take(d)
 		t.text.WriteString(d.Text)
 		if d.ToolCall != nil {
@@ -273,7 +276,7 @@ const maxToolCalls = 128
 // finish passes an answer, complete or interrupted, through policy and meter into result. failure is the reason for an
 // interruption.
 func (c *chatCall) finish(t *try, m *candidate, result *ChatResult, failure error) error {
-	result.Cut, result.Route.Ignored = m.cut, t.ignored(m)
+	result.Cut, result.Route.Ignored = m.cut, t.trace.Ignored
 	if t.resp == nil {
 		t.resp = &ChatResponse{Message: Message{Role: "assistant", Content: t.text.String(), ToolCalls: t.calls}}
 	}

@@ -40,9 +40,7 @@ func (g *Gateway) EmbedIf(
 		return nil, err
 	}
 
-	billing := billingID(caller, OpEmbed, asked.RequestID, asked)
-	free, err := g.reserveDirect(ctx, caller, billing, c.reserve)
-	if err != nil {
+	if err := g.reserveDirect(ctx, caller, c.reserve); err != nil {
 		return nil, err
 	}
 
@@ -50,9 +48,7 @@ func (g *Gateway) EmbedIf(
 	result, err := g.embed(ctx, caller, &c.req, c.decision.Candidates, &f)
 	result.PolicyOutcome = c.outcome
 	g.passed(caller, c.outcome)
-	if !free {
-		g.settle(ctx, caller, billedOnce(billing, err), c.reserve, result.Settlement)
-	}
+	g.settle(ctx, caller, c.reserve, result.Settlement)
 	g.releaseSurcharges(ctx, &f)
 	return result, err
 }

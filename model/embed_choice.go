@@ -31,12 +31,18 @@ func (g *Gateway) EmbeddingModel(ctx context.Context, t *tenancy.Tenant, current
 		serving[m.Backend] = serving[m.Backend] || serves(m)
 	}
 	models = slices.DeleteFunc(models, func(m Info) bool { return m.Placeholder || !slices.Contains(m.Capabilities, OpEmbed) })
+
+	confined := l.confine(t, backends)
+	mayChoose := func(m Info) bool {
+		return slices.ContainsFunc(confined, func(b Backend) bool { return b.Name == m.Backend })
+	}
+
 	for _, fits := range []func(Info) bool{
 		func(m Info) bool { return m.ID == current && named(m) },
 		named,
 		func(m Info) bool { return m.ID == current },
-		serves,
-		func(m Info) bool { return serving[m.Backend] },
+		func(m Info) bool { return serves(m) && mayChoose(m) },
+		func(m Info) bool { return serving[m.Backend] && mayChoose(m) },
 	} {
 		if i := slices.IndexFunc(models, fits); i >= 0 {
 			return models[i].ID

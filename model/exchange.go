@@ -70,7 +70,7 @@ func indexOfModel(models []Info, name string) int {
 // exchangeOf returns the exchange that is in force at a backend with these models, or the zero one.
 //
 // A model that has left the list needs no probe. It gets the successor that an inquiry would try first,
-// so that a restart doesn't undo the limit on the price. If there is none, the best model serves at any price.
+// so that a restart doesn't undo the limit on the price. If there is none, only original is set.
 func (l *listing) exchangeOf(e *entry, models []Info) exchange {
 	if e.list.exchange.holds(models) {
 		return e.list.exchange
@@ -79,21 +79,49 @@ func (l *listing) exchangeOf(e *entry, models []Info) exchange {
 		return exchange{}
 	}
 
-	backend := e.Provider.Name()
 	name := e.Delisted(e.list.models)
-	original := Info{ID: backend + "/" + name, Backend: backend, Model: name}
-	if name == "" || !l.affordable(original, original) { // without a price, there is nothing to compare
+	if name == "" {
 		return exchange{}
 	}
 
-	candidates, _ := e.Successors(e.list.models, name)
-	candidates = slices.DeleteFunc(candidates, l.reserves)
-	if len(candidates) == 0 {
-		return exchange{}
+	backend := e.Provider.Name()
+	x := exchange{original: Info{ID: backend + "/" + name, Backend: backend, Model: name}}
+	if candidates, _ := l.successors(e, x.original, x.original); len(candidates) > 0 {
+		x.successor = candidates[0].Model
+	}
+	return x
+}
+
+// successors returns the models that may serve in place of former, best first. former is the first model
+// that was retired, original, or a successor of that one. exchangeable is false if former must stay.
+func (l *listing) successors(e *entry, original, former Info) (models []Info, exchangeable bool) {
+	barred := func(m Info) bool {
+		return !l.affordable(m, original) || !l.affordable(m, former) || m.ID == original.ID || l.from.Reserves(m)
 	}
 
-	i := slices.IndexFunc(candidates, func(m Info) bool { return l.affordable(m, original) })
-	return exchange{original: original, successor: candidates[max(i, 0)].Model}
+	models, exchangeable = e.Successors(e.list.models, former.Model)
+	return slices.DeleteFunc(models, barred), exchangeable
+}
+
+// unserved returns the error for a call of an automatic tier that finds no real model, because one of
+// the backends has no successor for its delisted model. failure is the router's error, or nil.
+func (c *chatCall) unserved(l *listing, backends []Backend, failure error) error {
+	tier, ofTier := strings.CutPrefix(c.req.ModelRef, tierPrefix)
+	if len(l.unserved) == 0 || !ofTier || !l.isAutomatic(tier) {
+		return nil
+	}
+
+	onlyPlaceholders := failure == nil && c.decision.Candidates[0].Placeholder
+	if !onlyPlaceholders && !fault.Is(failure, fault.NotFound) {
+		return nil
+	}
+
+	for _, b := range backends {
+		if name := l.unserved[b.Name]; name != "" && c.caller.Tenant.MayUseBackend(b.Name) {
+			return errUnserved(b.Name, name)
+		}
+	}
+	return nil
 }
 
 // Successor returns the model that serves a backend's automatic tiers in place of a retired one, or "".
@@ -148,11 +176,16 @@ func (g *Gateway) Exchange(ctx context.Context, backend, name string, failure er
 		return "", failure
 	}
 
+	return "", errUnserved(backend, name)
+}
+
+// errUnserved is the error of a call whose automatic model has no successor.
+func errUnserved(backend, name string) error {
 	unserved := fault.New(fault.NotFound,
 		"The model backend %q no longer serves its automatic model %q, and has no other suitable model whose price is known "+
 			"and at most twice as high. A platform administrator must choose one with 'agentos models tier TIER %s/MODEL'.",
 		backend, name, backend).With("param", "model")
-	return "", WithScope(unserved, ScopeModel)
+	return WithScope(unserved, ScopeModel)
 }
 
 // errUndecided is the error of a call that has to wait for the next inquiry.
@@ -191,14 +224,14 @@ func (g *Gateway) inquiryOf(e *entry, name string, reported bool) (q *inquiry, e
 		return nil, false
 	}
 
-	candidates, exchangeable := e.Successors(e.list.models, name)
-	if !exchangeable {
-		return nil, false
-	}
-
 	original := former
 	if x, ok := shown.exchanges[former.Backend]; ok {
 		original = x.original
+	}
+
+	candidates, exchangeable := shown.successors(e, original, former)
+	if !exchangeable {
+		return nil, false
 	}
 
 	q = &inquiry{model: name, done: make(chan struct{})}
@@ -220,13 +253,7 @@ func (g *Gateway) inquire(q *inquiry, e *entry, original, former Info, candidate
 	retired := lacksModel(answer)
 	undecided := mayPass(answer)
 	if retired {
-		shown := c.current()
-		capped := g.affordable(former, original) // false after a delisting that left only dearer models
-		barred := func(m Info) bool {
-			aboveOriginal := capped && !g.affordable(m, original)
-			return aboveOriginal || !g.affordable(m, former) || m.ID == original.ID || shown.reserves(m)
-		}
-		successor, undecided = firstServed(ctx, e.Provider, slices.DeleteFunc(candidates, barred))
+		successor, undecided = firstServed(ctx, e.Provider, candidates)
 	}
 
 	c.mu.Lock()
@@ -317,18 +344,6 @@ func (l *listing) isAutomatic(tier string) bool {
 	return !set
 }
 
-// reserves reports whether the operator has given a model to a tier. As a successor, it would also serve
-// tenants that aren't entitled to that tier.
-func (l *listing) reserves(m Info) bool {
-	for _, tier := range Tiers() {
-		named, _ := l.modelsNamed(tierPrefix + tier)
-		if slices.ContainsFunc(named, m.HasID) {
-			return true
-		}
-	}
-	return false
-}
-
 // exchangeRetired returns the error of an attempt at m that has produced nothing. If the call is of an
 // automatic tier and m is exchanged, the error asks for a new call: the successor has its own price and
 // limits, so it must pass routing and budgets like any model.
@@ -350,7 +365,7 @@ func (c *chatCall) exchangeRetired(ctx context.Context, m Info, failure error) e
 
 // repeatExchanged routes and makes a direct call again, after its model was exchanged.
 func (g *Gateway) repeatExchanged(
-	ctx context.Context, c *chatCall, failed *ChatResult, billing string, sink func(Delta) error,
+	ctx context.Context, c *chatCall, failed *ChatResult, sink func(Delta) error,
 ) (*chatCall, *ChatResult, error) {
 	next := g.newCall(ctx, c.caller, c.req, c.rules, c.in)
 	if err := next.route(ctx, false); err != nil {
@@ -360,7 +375,7 @@ func (g *Gateway) repeatExchanged(
 		return c, failed, err
 	}
 
-	result, err := g.direct(ctx, next, billing, sink)
+	result, err := g.direct(ctx, next, sink)
 	if result == nil {
 		return c, failed, err
 	}

@@ -3,15 +3,11 @@ package model
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -208,11 +204,10 @@ func (g *Gateway) Chat(ctx context.Context, caller Caller, req *ChatRequest, sin
 	if err != nil {
 		return nil, err
 	}
-	billing := billingID(caller, OpChat, req.RequestID, req)
-	result, err := g.direct(ctx, c, billing, sink)
+	result, err := g.direct(ctx, c, sink)
 
 	if errors.Is(err, errExchanged) {
-		c, result, err = g.repeatExchanged(ctx, c, result, billing, sink)
+		c, result, err = g.repeatExchanged(ctx, c, result, sink)
 	}
 
 	for errors.Is(err, errDiscarded) {
@@ -221,7 +216,7 @@ func (g *Gateway) Chat(ctx context.Context, caller Caller, req *ChatRequest, sin
 			return discarded, err
 		}
 
-		result, err = g.direct(ctx, c, billing, sink)
+		result, err = g.direct(ctx, c, sink)
 		if result == nil {
 			return discarded, err
 		}
@@ -241,15 +236,12 @@ func (r *ChatResult) include(discarded *ChatResult, code fault.Code) {
 }
 
 // direct reserves, makes and settles a call. The result is nil if the reservation is refused.
-func (g *Gateway) direct(ctx context.Context, c *chatCall, billing string, sink func(Delta) error) (*ChatResult, error) {
-	free, err := g.reserveDirect(ctx, c.caller, billing, c.reservation)
-	if err != nil {
+func (g *Gateway) direct(ctx context.Context, c *chatCall, sink func(Delta) error) (*ChatResult, error) {
+	if err := g.reserveDirect(ctx, c.caller, c.reservation); err != nil {
 		return nil, err
 	}
 	result, err := c.Do(ctx, sink)
-	if !free {
-		g.settle(ctx, c.caller, billedOnce(billing, err), c.reservation, result.Settlement)
-	}
+	g.settle(ctx, c.caller, c.reservation, result.Settlement)
 	g.releaseSurcharges(ctx, &c.funds)
 	return result, err
 }
@@ -263,54 +255,28 @@ func (g *Gateway) passed(caller Caller, outcome PolicyOutcome) {
 
 // reserveDirect makes the reservation for a direct call. If the caller leaves before the response, whatever may have been
 // reserved is released.
-func (g *Gateway) reserveDirect(ctx context.Context, caller Caller, billing string, r quota.Reservation) (bool, error) {
-	if billing == "" && g.blocks.reserve(ctx, caller.Tenant, r) {
-		return false, nil
+func (g *Gateway) reserveDirect(ctx context.Context, caller Caller, r quota.Reservation) error {
+	if g.blocks.reserve(ctx, caller.Tenant, r) {
+		return nil
 	}
-	free, err := g.o.Budget.Reserve(ctx, caller.Tenant.ID, billing, r)
+	err := g.o.Budget.Reserve(ctx, caller.Tenant.ID, r)
 	if err != nil && ctx.Err() != nil {
-		g.settle(ctx, caller, "", r, quota.Settlement{ReservationID: r.ID})
+		g.settle(ctx, caller, r, quota.Settlement{ReservationID: r.ID})
 	}
-	return free, err
+	return err
 }
 
 // settle ends a reservation, even if the caller is gone. If it fails, the reservation expires and counts as spent in full.
-func (g *Gateway) settle(ctx context.Context, caller Caller, billing string, r quota.Reservation, s quota.Settlement) {
+func (g *Gateway) settle(ctx context.Context, caller Caller, r quota.Reservation, s quota.Settlement) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleGrace/2)
 	defer cancel()
-	if billing == "" && g.blocks.settle(ctx, caller.Tenant.ID, r, s) {
+	if g.blocks.settle(ctx, caller.Tenant.ID, r, s) {
 		return
 	}
-	if err := g.o.Budget.Settle(ctx, caller.Tenant.ID, billing, s); err != nil {
+	if err := g.o.Budget.Settle(ctx, caller.Tenant.ID, s); err != nil {
 		g.log.Warn("failed to record usage of a model call; charging the estimated cost to the budget",
 			zap.String("tenant_id", caller.Tenant.ID), zap.String("reservation_id", s.ReservationID), zap.Error(err))
 	}
-}
-
-// billingID identifies calls that are billed only once: the same principal sent the same request with the same request id. It is
-// empty if the caller chose no id. It covers the request itself, so that an id can't be reused to get other answers for free.
-func billingID(caller Caller, operation, requestID string, req any) string {
-	if requestID == "" {
-		return ""
-	}
-	h := sha256.New()
-	for _, part := range []any{caller.Auth.Principal.ID, operation, requestID, req} {
-		// These are the bytes of encoding/json, which would keep a copy of the prompt in its pool.
-		if err := json.MarshalWrite(h, part, jsonv1.DefaultOptionsV1()); err != nil {
-			return ""
-		}
-		h.Write([]byte("\n"))
-	}
-	return hex.EncodeToString(h.Sum(nil)[:16])
-}
-
-// billedOnce returns the billing id to settle a call under, which makes its repetitions free. A call without a whole answer has none:
-// it is charged for what it spent, and its repetition for what that spends.
-func billedOnce(billing string, err error) string {
-	if err != nil {
-		return ""
-	}
-	return billing
 }
 
 // Models returns the models that t may use. It waits for the first list of each of t's backends; if

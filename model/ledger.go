@@ -2,19 +2,15 @@ package model
 
 import (
 	"context"
-	"encoding/binary"
-	"fmt"
 	"time"
 
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
-
-// BilledOnce is the period within which the same request with the same request_id is billed only once.
-const BilledOnce = 10 * time.Minute
 
 // Commands are the commands with which direct calls change the store.
 type Commands struct {
@@ -25,21 +21,18 @@ type Commands struct {
 
 type reserveArgs struct {
 	TenantID    string            `json:"tenant_id"`
-	BillingID   string            `json:"billing_id,omitempty"`
 	Reservation quota.Reservation `json:"reservation"`
 	// Surcharge says that the reservation adds to a call that has been counted, and may be granted in part.
 	Surcharge bool `json:"surcharge,omitempty"`
 }
 
 type reserved struct {
-	Free bool `json:"free,omitempty"`
 	// ShortfallNUSD is the part of a surcharge that was not reserved.
 	ShortfallNUSD int64 `json:"shortfall_nusd,omitempty"`
 }
 
 type settleArgs struct {
 	TenantID   string           `json:"tenant_id"`
-	BillingID  string           `json:"billing_id,omitempty"`
 	Settlement quota.Settlement `json:"settlement"`
 }
 
@@ -66,93 +59,33 @@ func reserve(tx storage.Tx, a reserveArgs) (reserved, error) {
 	if err := quota.CountModelRequest(tx, t); err != nil {
 		return reserved{}, err
 	}
-	if billsOnce(tx, a.TenantID, a.BillingID) {
-		billed, err := tx.Get(billedKey(a.TenantID, a.BillingID))
-		if err != nil {
-			return reserved{}, err
-		}
-		if billed != nil && tx.Now().Unix() < billedUntil(billed) {
-			return reserved{Free: true}, nil
-		}
-	}
 	return reserved{}, quota.Reserve(tx, t, a.Reservation)
 }
 
-// settle records the usage of a call. If two calls with the same billing id ran concurrently, the first to end is billed.
+// settle records the usage of a call.
 func settle(tx storage.Tx, a settleArgs) (struct{}, error) {
-	s := a.Settlement
-	if billsOnce(tx, a.TenantID, a.BillingID) {
-		if err := sweepBilled(tx, a.TenantID); err != nil {
-			return struct{}{}, err
+	return struct{}{}, quota.Settle(tx, a.TenantID, a.Settlement)
+}
+
+// DropBillingIDs deletes the records with which stores below version 22 have recognised repeated
+// calls. Nothing reads them, so those that the command has no room for may stay.
+func DropBillingIDs(tx storage.Tx) error {
+	tenantIDs, err := tenancy.TenantIDs(tx)
+
+	leader.Batch(tx, len(tenantIDs), func(i int) error {
+		span := storage.Prefix(tenancy.TenantKey(tenantIDs[i], "billed", ""))
+
+		var found bool
+		err := tx.Scan(span, func(string, []byte) bool {
+			found = true
+			return false
+		})
+		if found {
+			tx.DeleteRange(span)
 		}
-		key := billedKey(a.TenantID, a.BillingID)
-		billed, err := tx.Get(key)
-		if err != nil {
-			return struct{}{}, err
-		}
-		switch {
-		case billed != nil && tx.Now().Unix() < billedUntil(billed):
-			s.Usage = nil
-		case s.Usage != nil:
-			until := tx.Now().Add(BilledOnce).Unix()
-			tx.Set(key, binary.AppendVarint(nil, until))
-			tx.Set(billedOrderKey(a.TenantID, until, a.BillingID), nil)
-		}
-	}
-	return struct{}{}, quota.Settle(tx, a.TenantID, s)
-}
-
-// billsOnce reports whether the repeats of a call are free. Each of them reaches the provider, so
-// they must count where budgets limit what one caller may spend.
-func billsOnce(r storage.Reader, tenantID, billingID string) bool {
-	if billingID == "" {
-		return false
-	}
-	budgeted, err := budget.Any(r, tenantID)
-	return !budgeted && err == nil
-}
-
-func billedKey(tenantID, billingID string) string {
-	return tenancy.TenantKey(tenantID, "billed", "id", billingID)
-}
-
-const billedSecond = 12 // digits of a Unix second in a key
-
-func billedOrderKey(tenantID string, until int64, billingID string) string {
-	return tenancy.TenantKey(tenantID, "billed", "until", fmt.Sprintf("%0*d", billedSecond, until), billingID)
-}
-
-func billedUntil(raw []byte) int64 {
-	until, n := binary.Varint(raw)
-	if n <= 0 {
-		return 0
-	}
-	return until
-}
-
-// sweepBilled removes a few expired records. Each settlement that adds one removes up to four, so they can't accumulate.
-func sweepBilled(tx storage.Tx, tenantID string) error {
-	const most = 4
-	prefix := tenancy.TenantKey(tenantID, "billed", "until") + "/"
-	var old []string
-	err := tx.Scan(storage.Range{From: prefix, To: prefix + fmt.Sprintf("%0*d", billedSecond, tx.Now().Unix())}, func(key string, _ []byte) bool {
-		old = append(old, key)
-		return len(old) < most
+		return err
 	})
-	if err != nil {
-		return fmt.Errorf("model: failed to read billing records: %w", err)
-	}
-	for _, key := range old {
-		tx.Delete(key)
-		billing := key[len(prefix)+billedSecond+1:]
-		// If a later call has been billed under the same id, that call's own entry will remove the record.
-		if raw, err := tx.Get(billedKey(tenantID, billing)); err != nil {
-			return err
-		} else if raw != nil && billedUntil(raw) <= tx.Now().Unix() {
-			tx.Delete(billedKey(tenantID, billing))
-		}
-	}
-	return nil
+	return err
 }
 
 // Ledger makes and settles the reservations of direct calls in the store. It implements Budget.
@@ -170,15 +103,15 @@ var (
 func NewLedger(s storage.Store, c *Commands) *Ledger { return &Ledger{store: s, commands: c} }
 
 // Reserve implements Budget.
-func (l *Ledger) Reserve(ctx context.Context, tenantID, billingID string, r quota.Reservation) (bool, error) {
+func (l *Ledger) Reserve(ctx context.Context, tenantID string, r quota.Reservation) error {
 	// The command has an id, so that a retry counts as the same request.
-	got, _, err := l.commands.reserve.Do(ctx, l.store, id.New(id.Command), reserveArgs{TenantID: tenantID, BillingID: billingID, Reservation: r})
-	return got.Free, err
+	_, _, err := l.commands.reserve.Do(ctx, l.store, id.New(id.Command), reserveArgs{TenantID: tenantID, Reservation: r})
+	return err
 }
 
 // Settle implements Budget. Settling is idempotent, so the command needs no id.
-func (l *Ledger) Settle(ctx context.Context, tenantID, billingID string, s quota.Settlement) error {
-	_, _, err := l.commands.settle.Do(ctx, l.store, "", settleArgs{TenantID: tenantID, BillingID: billingID, Settlement: s})
+func (l *Ledger) Settle(ctx context.Context, tenantID string, s quota.Settlement) error {
+	_, _, err := l.commands.settle.Do(ctx, l.store, "", settleArgs{TenantID: tenantID, Settlement: s})
 	return err
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -126,61 +125,28 @@ func TestLedger_Budget(t *testing.T) {
 	h.want(t, "after all", answered)
 }
 
-// The same request with the same id is billed once, whether sent concurrently or repeatedly. A different request with that id,
-// another principal's, and one without an id are billed separately.
+// Each repetition of a call reaches the provider, so each counts, also with the same request id.
 //
 // Requirements: B5.
-func TestLedger_BilledOnce(t *testing.T) {
+func TestLedger_Repetitions(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		h := newWorld(t, tenancy.ModelQuotas{TokenBudget: &tenancy.TokenBudget{Window: "month", MaxTokens: limit(1000)}})
-		ask := func(requestID, text, principal string) {
-			t.Helper()
-			c := h.caller()
-			auth := *c.Auth
-			auth.Principal.ID = principal
-			c.Auth = &auth
-			req := modeltest.Say(text)
-			req.RequestID = requestID
-			if _, err := h.g.Chat(t.Context(), c, req, nil); err != nil {
-				t.Error(err)
-			}
+	h := newWorld(t, tenancy.ModelQuotas{TokenBudget: &tenancy.TokenBudget{Window: "month", MaxTokens: limit(1000)}})
+
+	for range 3 {
+		req := modeltest.Say("/tokens 5")
+		req.RequestID = "req_1"
+		if _, err := h.g.Chat(t.Context(), h.caller(), req, nil); err != nil {
+			t.Fatal(err)
 		}
-		done := make(chan struct{})
-		for range 5 {
-			go func() { ask("req_1", "/wait 1s\n/tokens 5", "svc_a"); done <- struct{}{} }()
-		}
-		for range 5 {
-			<-done
-		}
-		h.want(t, "five at once", 9)
-		ask("req_1", "/wait 1s\n/tokens 5", "svc_a")
-		h.want(t, "and once more", 9)
-		ask("req_1", "/tokens 5", "svc_a")
-		h.want(t, "another text", 9+7)
-		ask("req_1", "/tokens 5", "svc_b")
-		h.want(t, "another principal", 9+14)
-		ask("", "/tokens 5", "svc_a")
-		ask("", "/tokens 5", "svc_a")
-		h.want(t, "without an id", 9+28)
-		time.Sleep(model.BilledOnce + time.Second) // on the bubble's fake clock
-		ask("req_1", "/tokens 5", "svc_b")
-		h.want(t, "after ten minutes", 9+35)
+	}
+	h.want(t, "three chat calls", 3*7)
+
+	for range 2 {
 		if _, err := h.g.Embed(t.Context(), h.caller(), &model.EmbedRequest{RequestID: "req_e", Texts: []string{"a b c"}}); err != nil {
-			t.Error(err)
+			t.Fatal(err)
 		}
-		if _, err := h.g.Embed(t.Context(), h.caller(), &model.EmbedRequest{RequestID: "req_e", Texts: []string{"a b c"}}); err != nil {
-			t.Error(err)
-		}
-		h.want(t, "embeddings", 9+38)
-		kept := 0
-		err := h.store.View(t.Context(), storage.Read{}, func(r storage.Snapshot) error {
-			return r.Scan(storage.Prefix("tenant/"+h.tenant.ID+"/billed/"), func(string, []byte) bool { kept++; return true })
-		})
-		if err != nil || kept > 2*3 {
-			t.Errorf("%d records are kept of what was billed long ago, %v", kept, err)
-		}
-	})
+	}
+	h.want(t, "and two embeddings", 3*7+2*3)
 }
 
 // A failed call costs nothing, and the same request is billed afterwards.

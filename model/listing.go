@@ -23,6 +23,7 @@ type listing struct {
 	allKnown bool      // every backend has listed its models
 
 	exchanges  map[string]exchange       // those in force, by backend
+	unserved   map[string]string         // the delisted automatic models without a successor, by backend
 	affordable func(m, former Info) bool // see Gateway.affordable
 }
 
@@ -72,11 +73,14 @@ func (l *listing) described() *listing {
 	next := *l
 	next.backends, next.allKnown = nil, true
 	next.exchanges = make(map[string]exchange)
+	next.unserved = make(map[string]string)
 	for _, e := range l.entries {
 		b := Backend{Name: e.Provider.Name(), Known: e.list.known, Models: e.complete(e.list.models)}
 		if x := l.exchangeOf(e, b.Models); x.successor != "" {
 			next.exchanges[b.Name] = x
 			b.Models = x.apply(b.Models, e.list.inquiry)
+		} else if x.original.Model != "" {
+			next.unserved[b.Name] = x.original.Model
 		}
 
 		next.backends = append(next.backends, b)
@@ -166,7 +170,9 @@ func (l *listing) serveTiers() {
 					b.Models[j].serve(tier, slices.ContainsFunc(named, b.Models[j].HasID))
 				}
 			} else if connected[b.Name] {
-				firstServes(b.Models, tier, OpChat)
+				if l.unserved[b.Name] == "" {
+					firstServes(b.Models, tier, OpChat)
+				}
 				firstServes(b.Models, tier, OpEmbed)
 			}
 		}
@@ -207,6 +213,23 @@ type Connected struct {
 	Canaries map[string]*Canary
 }
 
+// Reserves reports whether the operator has given a model to a tier, or made it a canary. As an automatic
+// model, it would also serve tenants that aren't entitled to that tier. c may be nil.
+func (c *Connected) Reserves(m Info) bool {
+	if c == nil {
+		return false
+	}
+
+	for tier, named := range c.Tiers {
+		canary := c.Canaries[tier]
+		isCanary := canary != nil && m.HasID(canary.Model)
+		if isCanary || slices.ContainsFunc(named, m.HasID) {
+			return true
+		}
+	}
+	return false
+}
+
 // ConnectedBackend is a connected backend.
 type ConnectedBackend struct {
 	// Provider calls the backend. As long as it is the same value, what is known about its models is kept.
@@ -226,6 +249,8 @@ type ConnectedBackend struct {
 	// tenant can use it.
 	Tenants   []string
 	Exclusive bool
+	// Hosting says who runs the backend's models.
+	Hosting Hosting
 }
 
 func (c ConnectedBackend) complete(models []Info) []Info {

@@ -143,6 +143,8 @@ type Delta struct {
 	ToolCall *ToolCallDelta
 	// Commentary is one whole element of Message.Commentary.
 	Commentary string
+	// Refusal means that Text says why the model declines to answer.
+	Refusal bool
 	// NewPart means that Text begins another block than the text before it.
 	NewPart bool
 	// Vendor is the vendor's state of the answer so far. It comes with the first text or tool call
@@ -243,8 +245,6 @@ type Info struct {
 	Placeholder bool `json:"-"`
 	// ShowsReasoning says that a stream has all of the model's output, so that the node can count it.
 	ShowsReasoning bool `json:"-"`
-	// DropsTools says that the server answers a call with tools although the model LacksTools.
-	DropsTools bool `json:"-"`
 }
 
 // ListPrice is the price of a million tokens in US dollars, without cache or long context.

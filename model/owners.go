@@ -77,7 +77,12 @@ func (l *listing) backendsFor(t *tenancy.Tenant, ref string) []Backend {
 	if tier, ok := strings.CutPrefix(ref, tierPrefix); ok {
 		ids = l.tiers[tier]
 	}
+
 	chosen := l.automatic(t.ID)
+	if confined := l.confine(t, chosen); l.leavesChoice(ref, confined) {
+		return confined
+	}
+
 	var named []Backend // the first one only, because any further one would be a fallback
 	for _, id := range ids {
 		name, _, qualified := strings.Cut(id, "/")

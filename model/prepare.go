@@ -87,16 +87,23 @@ func (c *chatCall) route(ctx context.Context, explain bool) error {
 		return err
 	}
 	q.Explain, q.Requirements, q.Inputs = explain, c.req.Requirements, c.req.inputs()
+	if c.req.offersTools() {
+		q.Inputs = append(q.Inputs, InputTools)
+	}
 	q.Paused = c.g.paused(c.sizeAt)
 	bound := func(m Info) (Usage, error) {
 		most, err := c.bound(m)
 		return most.most(), err
 	}
 
-	c.decision, err = c.decideWithTools(q, bound)
+	c.decision, err = c.g.decide(q, bound)
 	if err == nil && q.Canary != nil && c.mixesOwners(l) { // an own canary must not fall back to another tenant's backend
 		q.Backends = l.automatic(c.caller.Tenant.ID)
-		c.decision, err = c.decideWithTools(q, bound)
+		c.decision, err = c.g.decide(q, bound)
+	}
+
+	if unserved := c.unserved(l, q.Backends, err); unserved != nil {
+		return unserved
 	}
 
 	if fault.Is(err, fault.NotFound) && c.g.catalog.mayHide(c.req.ModelRef, c.caller.Tenant.Entitlements.ModelBackendsAllowed) {

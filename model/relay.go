@@ -24,6 +24,7 @@ type relay struct {
 	patient       bool // another model could answer
 	withholds     bool // nothing is delivered before flush
 
+	refusing  bool // the model has begun to say why it declines to answer
 	delivered bool
 	err       error        // of the sink
 	state     *VendorState // waits for the next fragment
@@ -100,6 +101,7 @@ func (r *relay) deliver(d Delta) error {
 	if !r.delivered {
 		r.delivered, d.Start = true, r.start()
 	}
+	d.Refusal = r.refusing && d.Text != ""
 	r.err = r.sink(d)
 	return r.err
 }

@@ -85,8 +85,6 @@ type RouteQuery struct {
 	Sale Sale
 	// Inputs are the kinds of input beside text that the model has to take.
 	Inputs []string
-	// ToolsOptional admits a model that can't call tools if its server drops them.
-	ToolsOptional bool
 	// Backends are those to choose from.
 	Backends []Backend
 	// Tiers lists the models of the tiers for which an operator has decided, in order. Any other is served by the models that declare it.
@@ -185,11 +183,10 @@ type Approximator interface {
 
 // Budget makes and ends the reservations of direct calls; those of runs are part of their journals. Ledger implements it.
 type Budget interface {
-	// Reserve makes the reservation r, or returns fault.QuotaExceeded or fault.RateLimited. A call whose billing id was settled
-	// within the last 10 minutes is free: nothing is reserved, and it must not be settled.
-	Reserve(ctx context.Context, tenantID, billingID string, r quota.Reservation) (free bool, err error)
+	// Reserve makes the reservation r, or returns fault.QuotaExceeded or fault.RateLimited.
+	Reserve(ctx context.Context, tenantID string, r quota.Reservation) error
 	// Settle ends a reservation.
-	Settle(ctx context.Context, tenantID, billingID string, s quota.Settlement) error
+	Settle(ctx context.Context, tenantID string, s quota.Settlement) error
 }
 
 // Remaining is implemented by budgets that can say how much is left of a tenant's, in tokens and nano-dollars; math.MaxInt64 stands for

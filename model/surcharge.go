@@ -121,7 +121,7 @@ func (g *Gateway) releaseSurcharges(ctx context.Context, f *funds) {
 	g.blocks.flush(ctx, tenantID) // the cost must be in the store before its reservation ends
 
 	for _, s := range f.releases {
-		if err := g.o.Budget.Settle(ctx, tenantID, "", s); err != nil {
+		if err := g.o.Budget.Settle(ctx, tenantID, s); err != nil {
 			g.log.Warn("failed to release a model call's additional reservation; it will count as spent",
 				zap.String("tenant_id", tenantID), zap.String("reservation_id", s.ReservationID), zap.Error(err))
 		}

@@ -29,20 +29,3 @@ func TestGateway_AnswerFitsUserBudget(t *testing.T) {
 		t.Errorf("got %d and %d (%v), want at most %d, and %d", ann, bob, err, usual/2, usual)
 	}
 }
-
-// A script that repeats one request id must not call the provider for free.
-func TestGateway_RepeatsCountInBudgets(t *testing.T) {
-	t.Parallel()
-	h := newWorld(t, tenancy.ModelQuotas{TokenBudget: &tenancy.TokenBudget{Window: "month", MaxTokens: limit(1000)}})
-	_, _, _, err := h.budgets.Put(t.Context(), tenancy.Actor{Auth: &tenancy.Auth{TenantID: h.tenant.ID}},
-		budget.Budget{BudgetID: "each", Per: budget.Principal, MaxCostUSD: new(5.0), Window: "day"})
-	for i := 0; i < 2 && err == nil; i++ {
-		req := modeltest.Say("/tokens 5")
-		req.RequestID = "req_1"
-		_, err = h.g.Chat(t.Context(), h.caller(), req, nil)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	h.want(t, "twice", 2*7)
-}

@@ -151,7 +151,8 @@ func (n *Node) newMembership(members *registry.MemberCache, log *zap.Logger) *cl
 
 	// The sources are opened before anybody can ask.
 	warnings := func() []string {
-		return slices.Concat(n.addressWarnings(), n.nameWarnings(), n.w.issuers.Troubles(), n.w.backups.Warnings())
+		return slices.Concat(n.addressWarnings(), n.nameWarnings(), n.w.issuers.Troubles(), n.w.backups.Warnings(),
+			n.w.backends.Warnings(context.Background()))
 	}
 
 	return cluster.NewMembership(cluster.MembershipOptions{

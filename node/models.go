@@ -47,6 +47,7 @@ func (n *Node) openModels(context.Context) error {
 		return err
 	}
 	n.down.close("model backends", w.backends.Close)
+	n.down.close("reviews of model backends", w.backends.StartReviews().Close)
 	tariff, err := meter.New(meter.Options{Kind: w.backends.Kind, Known: known.Price})
 	if err != nil {
 		return fmt.Errorf("prices: %w", err)

@@ -223,8 +223,8 @@ func (c *Client) Embed(ctx context.Context, req EmbedRequest) (*EmbedAnswer, err
 
 // InvokeRequest is a model call in the canonical envelope.
 type InvokeRequest struct {
-	RequestID    string             `json:"request_id,omitempty"` // requests with the same id are billed once
-	Operation    string             `json:"operation"`            // chat or embed
+	RequestID    string             `json:"request_id,omitempty"`
+	Operation    string             `json:"operation"` // chat or embed
 	ModelRef     string             `json:"model_ref,omitempty"`
 	Requirements ModelRequirements  `json:"requirements,omitzero"`
 	Input        json.RawMessage    `json:"input"`

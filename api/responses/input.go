@@ -186,7 +186,7 @@ func (d *inputDecoder) content(o *object, member string, m *draft.Message, phase
 			d.hint(part, "annotations", "[]")
 			d.hint(part, "logprobs", "[]")
 		case "refusal":
-			if refusal := part.Text("refusal"); refusal != said { // the node's own answers have it twice
+			if refusal := part.Text("refusal"); refusal != said { // old stored responses have it twice
 				m.AddText(refusal, phase)
 			}
 		case "input_image", "input_file":

@@ -29,11 +29,12 @@ type output struct {
 	sequence int64  // the number of the next event
 }
 
-// textKind describes one of the two kinds of item whose text is streamed.
+// textKind describes one of the kinds of item whose text is streamed.
 type textKind struct {
 	idPrefix, itemType string
 	partEvent          string // the names of events, without their last word
 	textEvent          string
+	textMember         string // the member of the last text event with the whole text
 	partIndex          string // the member with the position of the item's only part
 	partStart, partEnd string // what surrounds the text in a part
 	eventEnd           string // the last members of the text's events
@@ -43,12 +44,16 @@ var (
 	messageKind = &textKind{
 		idPrefix: "msg", itemType: "message", partEvent: "response.content_part.", textEvent: "response.output_text.",
 		partIndex: `,"content_index":0`, partStart: `{"type":"output_text","text":`,
-		partEnd: `,"annotations":[],"logprobs":[]}`, eventEnd: `,"logprobs":[]`,
+		partEnd: `,"annotations":[],"logprobs":[]}`, eventEnd: `,"logprobs":[]`, textMember: `,"text":`,
+	}
+	refusalKind = &textKind{
+		idPrefix: "msg", itemType: "message", partEvent: "response.content_part.", textEvent: "response.refusal.",
+		partIndex: `,"content_index":0`, partStart: `{"type":"refusal","refusal":`, partEnd: `}`, textMember: `,"refusal":`,
 	}
 	reasoningKind = &textKind{
 		idPrefix: "rs", itemType: "reasoning", partEvent: "response.reasoning_summary_part.",
 		textEvent: "response.reasoning_summary_text.", partIndex: `,"summary_index":0`,
-		partStart: `{"type":"summary_text","text":`, partEnd: `}`,
+		partStart: `{"type":"summary_text","text":`, partEnd: `}`, textMember: `,"text":`,
 	}
 )
 
@@ -66,7 +71,6 @@ type textItem struct {
 	deltaEvent string
 	all        *strings.Builder // output.said or output.thought
 	start      int              // where the item's text begins in all
-	refusal    bool             // the text says why the model declines to answer
 }
 
 // json returns the item with the given part, which may be nil. Only reasoning has a state.
@@ -75,7 +79,7 @@ func (it *textItem) json(status string, part []byte, state *model.VendorState) [
 	if it.phase != "" {
 		b = text(b, `,"phase":`, it.phase)
 	}
-	if it.textKind == messageKind {
+	if it.textKind != reasoningKind {
 		b = append(text(b, `,"status":`, status), `,"role":"assistant","content":[`...)
 	} else {
 		b = append(text(b, `,"encrypted_content":`, sealState(state)), `,"summary":[`...)
@@ -156,27 +160,19 @@ func (x *exchange) closeItem(status string, state *model.VendorState) {
 	if it.place != nil {
 		quoted := text(nil, "", it.all.String()[it.start:])
 		part = it.part(quoted)
-		x.event(it.textEvent+"done", it.place, `,"text":`, quoted, it.eventEnd)
+		x.event(it.textEvent+"done", it.place, it.textMember, quoted, it.eventEnd)
 		x.event(it.partEvent+"done", it.place, `,"part":`, part, "")
-		if it.refusal {
-			part = slices.Concat(part, []byte(","), x.refusalPart(it, quoted))
-		}
 	}
 	x.output.open = nil
 	x.addItem(it.json(status, part, state))
 }
 
-// refusalPart adds the events of a message's second part, which repeats its text as a refusal, and
-// returns that part. Released clients read a refusal from the first one.
-func (x *exchange) refusalPart(it *textItem, quoted []byte) []byte {
-	place := append(x.placeOf(it.id), `,"content_index":1`...)
-	part := slices.Concat([]byte(`{"type":"refusal","refusal":`), quoted, []byte("}"))
-
-	x.event(it.partEvent+"added", place, `,"part":`, []byte(`{"type":"refusal","refusal":""}`), "")
-	x.event("response.refusal.delta", place, `,"delta":`, quoted, "")
-	x.event("response.refusal.done", place, `,"refusal":`, quoted, "")
-	x.event(it.partEvent+"done", place, `,"part":`, part, "")
-	return part
+// kindOfMessage returns the kind of a message's text.
+func kindOfMessage(refusal bool) *textKind {
+	if refusal {
+		return refusalKind
+	}
+	return messageKind
 }
 
 func (x *exchange) addItem(item []byte) {
@@ -220,12 +216,9 @@ func (x *exchange) finish(r *model.ChatResult) {
 	case !begun && m.Layout() != nil:
 		x.addParts(m, status)
 	case said != "" || !begun && len(m.ToolCalls)+o.remarks == 0: // without any message, clients would ask again
-		x.addText(messageKind, said)
+		x.addText(kindOfMessage(m.Refused), said)
 	}
-	if o.open != nil && o.open.textKind == messageKind {
-		o.open.refusal = m.Refused
-	}
-	if o.open == nil || o.open.textKind == messageKind {
+	if o.open == nil || o.open.textKind != reasoningKind {
 		x.closeItem(status, nil)
 	}
 	reason()
@@ -242,7 +235,7 @@ func (x *exchange) addParts(m *model.Message, status string) {
 			x.addCall(&m.ToolCalls[x.output.calls], status)
 		} else if p.End > p.Start {
 			x.closeItem(completed, nil)
-			x.addText(messageKind, m.Content[p.Start:p.End])
+			x.addText(kindOfMessage(m.Refused), m.Content[p.Start:p.End])
 		}
 	}
 }

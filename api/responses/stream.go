@@ -38,7 +38,7 @@ func (x *exchange) Delta(d model.Delta) []byte {
 		if x.addState(); d.NewPart {
 			x.closeItem(completed, nil)
 		}
-		x.addText(messageKind, d.Text)
+		x.addText(kindOfMessage(d.Refusal), d.Text)
 	}
 	if call := d.ToolCall; call != nil && call.Early {
 		if call.Index == o.calls && call.Name != "" && !x.originOf(call.Name).custom {

@@ -139,20 +139,23 @@ func (b *Backends) start(r Record, raw []byte) (*opened, error) {
 		return nil, fault.Invalid("backend.url", "The backend %q can't be used: %s.", r.Name, err)
 	}
 	o := &opened{Record: r, raw: bytes.Clone(raw), close: func() {}}
-	o.ConnectedBackend = model.ConnectedBackend{Provider: b.o.Wrap(p), Complete: b.completer(&r), Tenants: r.Tenants, Exclusive: r.Exclusive}
-	o.Successors = func(listed []model.Info, retired string) ([]model.Info, bool) {
-		return r.rank(listed, b.o.Known).successors(retired)
+	o.ConnectedBackend = model.ConnectedBackend{
+		Provider: b.o.Wrap(p), Complete: b.completer(&r), Tenants: r.Tenants, Exclusive: r.Exclusive, Hosting: r.hosting(),
 	}
-	o.Delisted = func(listed []model.Info) string { return r.rank(listed, b.o.Known).delisted() }
+	o.Successors = func(listed []model.Info, retired string) ([]model.Info, bool) {
+		return b.rank(&r, listed).successors(retired)
+	}
+	o.Delisted = func(listed []model.Info) string { return b.rank(&r, listed).delisted() }
 	if c, ok := p.(interface{ Close() }); ok {
 		o.close = c.Close
 	}
 	return o, nil
 }
 
-// completer returns the function that completes the backend's list of models.
+// completer returns the function that completes the backend's list of models. The chat model that
+// serves the automatic tiers is the first.
 func (b *Backends) completer(r *Record) func([]model.Info) []model.Info {
-	return func(listed []model.Info) []model.Info { return r.complete(listed, b.o.Known) }
+	return func(listed []model.Info) []model.Info { return b.rank(r, listed).automaticFirst() }
 }
 
 // use puts the stored backends and tiers in force. Those that have not changed stay open.

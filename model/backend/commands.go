@@ -21,6 +21,7 @@ const (
 	backendKeys = keys + "backends/"
 	tierKeys    = keys + "tiers/"
 	canaryKeys  = keys + "canaries/"
+	reviewKeys  = keys + "reviews/"
 )
 
 // maxBackends limits the number of connected backends, and maxTier that of models in a tier.
@@ -35,6 +36,7 @@ type Commands struct {
 	put     storage.Call[putArgs, putResult]
 	remove  storage.Call[removeArgs, removal]
 	setTier storage.Call[tierArgs, struct{}]
+	review  storage.Call[reviewArgs, struct{}]
 }
 
 // Define registers the commands with reg.
@@ -47,7 +49,8 @@ func Define(reg *storage.Registry) *Commands {
 	c.put = storage.Define(reg, "backend.put", c.evalPut)
 	c.remove = storage.Define(reg, "backend.remove", c.evalRemove)
 	c.setTier = storage.Define(reg, "backend.tier", func(tx storage.Tx, a tierArgs) (struct{}, error) { return struct{}{}, a.run(tx) })
-	tenancy.Platform.Declare(reg, backendKeys+"{name}", tierKeys+"{tier}", canaryKeys+"{tier}")
+	c.review = storage.Define(reg, "backend.review", c.evalReview)
+	tenancy.Platform.Declare(reg, backendKeys+"{name}", tierKeys+"{tier}", canaryKeys+"{tier}", reviewKeys+"{name}")
 	return c
 }
 
@@ -79,6 +82,11 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 	}
 	if _, err := a.Owners.apply(&r, old); err != nil {
 		return done, err
+	}
+	if a.Owners.Exclusive != nil {
+		if err := endReview(tx, r.Name); err != nil {
+			return done, err
+		}
 	}
 	if len(r.Tenants) > 0 {
 		details["exclusive"] = r.Exclusive // without the ids, because this is the log of the caller's tenant
@@ -130,6 +138,9 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none removal, err er
 	}
 	if more, err := tenancy.WithdrawBackend(tx, a.By, a.Name, maxWithdrawn); err != nil || more {
 		return removal{Unfinished: more}, err
+	}
+	if err := endReview(tx, a.Name); err != nil {
+		return none, err
 	}
 	return none, c.table.Delete(tx, a.By, a.Name)
 }

@@ -13,16 +13,11 @@ import (
 // Known returns what a public list says about a model of a kind of backend.
 type Known func(kind, model string) (model.Info, bool)
 
-// complete returns a backend's models with all that is known about them. The chat model that serves the
-// automatic tiers is the first.
-func (r *Record) complete(listed []model.Info, known Known) []model.Info {
-	return r.rank(listed, known).automaticFirst()
-}
-
 // rank adds to a backend's list of models what is known about them otherwise.
 // A server knows its limits best; the operator wins in any case. While there is no list, it consists of the
 // models that are known without asking.
-func (r *Record) rank(listed []model.Info, known Known) ranking {
+func (b *Backends) rank(r *Record, listed []model.Info) ranking {
+	known := b.o.Known
 	list := slices.Clone(listed)
 	add := func(name string, capabilities []string) {
 		if !slices.ContainsFunc(list, func(m model.Info) bool { return m.Named(name) }) {
@@ -53,7 +48,9 @@ func (r *Record) rank(listed []model.Info, known Known) ranking {
 			m.Capabilities = []string{model.OpChat}
 		}
 	}
-	return ranking{record: r, list: list, elsewhere: elsewhere, today: time.Now().UTC().Format(time.DateOnly)}
+
+	today := time.Now().UTC().Format(time.DateOnly)
+	return ranking{record: r, list: list, elsewhere: elsewhere, today: today, tiers: b.Connected()}
 }
 
 // maxOutput returns the output limit that a public list has for a model, or 0.

@@ -59,6 +59,10 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 		if warnings, err = narrow(s, tenants); err != nil {
 			return err
 		}
+		if old == nil && len(r.Owners) > 0 && r.Exclusive == nil {
+			owners.Exclusive = new(true)
+		}
+
 		planned := *rec
 		more, err := owners.apply(&planned, old)
 		if warnings = append(warnings, more...); err == nil {

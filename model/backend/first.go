@@ -45,10 +45,10 @@ func firstOf(list []model.Info) []First {
 // firstAfterPut returns the automatic models of a backend that is put. One that keeps its server keeps them.
 func (b *Backends) firstAfterPut(rec, old *Record, listed []model.Info) []First {
 	if old == nil || old.Kind != rec.Kind || !sameServer(old.URL, rec.URL) {
-		return firstOf(rec.rank(listed, b.o.Known).bestFirst())
+		return firstOf(b.rank(rec, listed).bestFirst())
 	}
 
-	ranked := rec.rank(listed, b.o.Known) // without the former models, which would stand for a missing list
+	ranked := b.rank(rec, listed) // without the former models, which would stand for a missing list
 	kept := *rec
 	kept.First = old.First
 	ranked.record = &kept

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/anthropic"
 	"github.com/nexixai/agentos/model/provider/bedrock"
@@ -39,6 +40,22 @@ func kinds() map[string]kind {
 		"ollama":     {url: "http://127.0.0.1:11434", build: ollamaChat},
 		"tgi":        {example: "http://127.0.0.1:3000/v1", build: openAI},
 	}
+}
+
+// isOwnServer reports whether a kind is the software of a server that its users run themselves.
+func isOwnServer(kind string) bool {
+	return slices.Contains([]string{"vllm", "llamacpp", "lmstudio", "ollama", "tgi"}, kind)
+}
+
+// hosting returns who runs the backend's models, as far as its kind and its URL say.
+func (r *Record) hosting() model.Hosting {
+	switch {
+	case isOwnServer(r.Kind):
+		return model.OwnServer
+	case netscope.Of(r.URL) == netscope.Public:
+		return model.HostedService
+	}
+	return model.OwnNetwork
 }
 
 // Kinds lists the kinds of backends, by name.

@@ -74,7 +74,7 @@ var earlyClaude = regexp.MustCompile(`^claude-(instant|2|3)\b`)
 // followsList reports whether a kind's automatic model gives way to one of its family that is listed
 // before it. These services list their newest models first, or have only what the operator has deployed.
 func followsList(kind string) bool {
-	return slices.Contains([]string{"anthropic", "bedrock", "azure", "vllm", "llamacpp", "lmstudio", "ollama", "tgi"}, kind)
+	return isOwnServer(kind) || slices.Contains([]string{"anthropic", "bedrock", "azure"}, kind)
 }
 
 // ranking chooses among the models of a backend.
@@ -84,6 +84,8 @@ type ranking struct {
 	// elsewhere has the models that the service answers only in ways that no adapter has.
 	elsewhere map[string]bool
 	today     string // as YYYY-MM-DD
+	// tiers has the models that the operator has named. It may be nil.
+	tiers *model.Connected
 }
 
 // suitable reports whether a chat model is a general one that is still served, as far as the lists say.
@@ -195,10 +197,14 @@ func (r ranking) kept() string {
 			continue
 		}
 
-		takesOver := follows && partIndex(parts, m.Model) == family && r.suitable(m)
+		takesOver := follows && partIndex(parts, m.Model) == family && r.suitable(m) && !r.tiers.Reserves(m)
 		if m.Model == first || takesOver {
 			return m.Model
 		}
+	}
+
+	if isOwnServer(r.record.Kind) { // it serves what the operator has loaded, and has no prices
+		return nameOfFirst(slices.DeleteFunc(r.best(), r.tiers.Reserves))
 	}
 	return ""
 }

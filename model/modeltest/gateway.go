@@ -68,18 +68,18 @@ type Books struct {
 var _ model.Budget = (*Books)(nil)
 
 // Reserve implements model.Budget.
-func (b *Books) Reserve(_ context.Context, _, _ string, r quota.Reservation) (bool, error) {
+func (b *Books) Reserve(_ context.Context, _ string, r quota.Reservation) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.Refuse != nil {
-		return false, b.Refuse
+		return b.Refuse
 	}
 	b.Reserved = append(b.Reserved, r)
-	return false, nil
+	return nil
 }
 
 // Settle implements model.Budget.
-func (b *Books) Settle(_ context.Context, _, _ string, s quota.Settlement) error {
+func (b *Books) Settle(_ context.Context, _ string, s quota.Settlement) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.Settled = append(b.Settled, s)

@@ -337,16 +337,12 @@ func capability(op string, m model.Info) model.Reason {
 }
 
 // input checks whether a model takes a kind of input.
-func input(q model.RouteQuery, m model.Info, kind string) model.Reason {
+func input(m model.Info, kind string) model.Reason {
 	reason := model.Reason{Check: inputCheck + kind, OK: true}
 	plural := strings.TrimSuffix(kind, "s") + "s"
+	reason.Detail = "the model may support " + plural
 
-	switch {
-	case !slices.Contains(m.UnsupportedInputs, kind):
-		reason.Detail = "the model may support " + plural
-	case kind == model.InputTools && q.ToolsOptional && m.DropsTools:
-		reason.Detail = "no model can call tools, so this one answers without them"
-	default:
+	if slices.Contains(m.UnsupportedInputs, kind) {
 		reason.OK = false
 		reason.Detail = "the model does not support " + plural
 	}
@@ -356,7 +352,7 @@ func input(q model.RouteQuery, m model.Info, kind string) model.Reason {
 func (r *Router) requirements(q model.RouteQuery, m model.Info) []model.Reason {
 	var list []model.Reason
 	for _, kind := range q.Inputs {
-		list = append(list, input(q, m, kind))
+		list = append(list, input(m, kind))
 	}
 	if least := q.Requirements.MinContextTokens; least > 0 {
 		known := m.ContextWindowTokens > 0

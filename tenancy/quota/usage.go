@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"path"
 	"strings"
 	"time"
 
@@ -121,6 +122,20 @@ func nameOf(part string) string {
 		return part
 	}
 	return strings.NewReplacer("%2f", "/", "%25", "%").Replace(part)
+}
+
+// CalledBackends returns the names of the model backends in a tenant's usage records.
+func CalledBackends(r storage.Reader, tenantID string) (map[string]bool, error) {
+	called := make(map[string]bool)
+
+	err := r.Scan(storage.Prefix(tenancy.TenantKey(tenantID, "usage", "day", "")), func(key string, _ []byte) bool {
+		modelID := nameOf(path.Base(path.Dir(key))) // see rowKey
+		if backend, _, qualified := strings.Cut(modelID, "/"); qualified && !called[backend] && path.Base(key) != BoughtRun {
+			called[strings.Clone(backend)] = true
+		}
+		return true
+	})
+	return called, err
 }
 
 // spentSince returns what was spent in w according to the usage records. These are kept by day, so shorter windows start at zero.

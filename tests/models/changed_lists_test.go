@@ -9,7 +9,7 @@ import (
 )
 
 // changedList is a service whose list changes after its backend was connected, and the automatic model
-// that the backend then has.
+// that the backend then has; "" stands for none.
 type changedList struct {
 	kind          string
 	before, after []string
@@ -45,7 +45,8 @@ func checkChangedLists(t *testing.T, binary string, cases map[string]changedList
 		put(name, 201)
 	}
 	if _, ok := cases["capped"]; ok {
-		root.Want(t, 200, "PUT", "/v1/admin/tiers/premium", `{"tier":{"models":["capped/reserved"]}}`)
+		root.Want(t, 200, "PUT", "/v1/admin/tiers/premium", `{"tier":{"models":["capped/reserved","named/reserved",
+			"own/reserved","ownNamed/reserved"]}}`)
 	}
 
 	n := c.Nodes[0]
@@ -63,6 +64,13 @@ func checkChangedLists(t *testing.T, binary string, cases map[string]changedList
 		tested := root.Want(t, 200, "POST", "/v1/admin/backends/"+name+":test", nil).Str("backend_test.model")
 
 		afterPut := answerOf(t, tenants[name].Client, "tier:fast", "Hello.")
+		if list.want == "" {
+			if advice := "agentos models tier"; !strings.Contains(restarted, advice) || !strings.Contains(afterPut, advice) {
+				t.Errorf("%s: got %q, and after a put %q; want refusals that name %q", name, restarted, afterPut, advice)
+			}
+			continue
+		}
+
 		if restarted != list.want || afterPut != list.want || tested != name+"/"+list.want {
 			t.Errorf("%s: got %q, after a put %q, and a test of %s; want %s", name, restarted, afterPut, tested, list.want)
 		}
@@ -80,11 +88,14 @@ func TestChangedList(t *testing.T) {
 		"kept":     {"openai", []string{"gpt-5-mini"}, []string{"gpt-5.1", "gpt-5-mini"}, "gpt-5-mini"},
 		"follows":  {"vllm", []string{"a"}, []string{"llama-guard", "b", "a"}, "b"},
 		"capped":   {"openai", []string{"old", "reserved"}, []string{"unpriced", "dear", "reserved", "twice"}, "twice"},
-		"dearer":   {"openai", []string{"old"}, []string{"dear"}, "dear"},
-		"unpriced": {"openai", []string{"a"}, []string{"b", "twice"}, "b"},
+		"dearer":   {"openai", []string{"old"}, []string{"dear"}, ""},
+		"unpriced": {"openai", []string{"a"}, []string{"b", "twice"}, ""},
+		"named":    {"openai", []string{"old", "reserved"}, []string{"reserved"}, ""},
+		"own":      {"vllm", []string{"a"}, []string{"reserved", "dear"}, "dear"},
+		"ownNamed": {"vllm", []string{"a"}, []string{"reserved"}, ""},
 	})
 
-	for name, want := range map[string]bool{"capped": true, "dearer": true, "unpriced": false, "kept": false} {
+	for name, want := range map[string]bool{"capped": true, "dearer": false, "unpriced": false, "kept": false} {
 		listed := tenants[name].Want(t, 200, "GET", "/v1/models", nil)
 		if got := strings.Contains(string(listed.Body), `"replaces":"`+name+"/"); got != want {
 			t.Errorf("%s: an exchange is shown: got %t, want %t: %s", name, got, want, listed.Body)

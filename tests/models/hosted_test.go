@@ -114,7 +114,7 @@ func TestThinkingSwitches(t *testing.T) {
 	}
 }
 
-// TestResponses_Refusal checks that a refusal is in a part of its own beside the text, and that neither
+// TestResponses_Refusal checks that a refusal is only in a part of its own, and that neither
 // a later turn nor a node behind another one has its words twice.
 func TestResponses_Refusal(t *testing.T) {
 	t.Parallel()
@@ -127,12 +127,16 @@ func TestResponses_Refusal(t *testing.T) {
 	all := frames(stream)
 	for _, output := range []any{whole.At("output"), all[len(all)-1].At("response.output")} {
 		var got []string
-		for _, path := range []string{"0.type", "0.text", "1.type", "1.refusal"} {
+		for _, path := range []string{"0.type", "0.refusal", "1"} {
 			got = append(got, fmt.Sprint(harness.At(output, "0.content."+path)))
 		}
-		if want := []string{"output_text", "I can't.", "refusal", "I can't."}; !slices.Equal(got, want) {
+		if want := []string{"refusal", "I can't.", "<nil>"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+
+	if text := string(stream.Body); strings.Contains(text, "output_text") || !strings.Contains(text, "response.refusal.delta") {
+		t.Errorf("got the stream %s, want the words only in the events of a refusal", text)
 	}
 
 	for _, next := range []map[string]any{

@@ -64,12 +64,11 @@ func connect(t *testing.T, service string) *backend {
 }
 
 // attach connects the node to a server for the backend's tenant, under a name that no other test uses.
-// The backend is exclusive, or the node would embed the values of other tests' tenants there.
 func (b *backend) attach(t *testing.T, s *vendors.Server) {
 	t.Helper()
 	b.detach(t)
 	b.Server, b.name = s, fmt.Sprintf("%s-%d", s.Service().Name, names.Add(1))
-	body := map[string]any{"kind": cmp.Or(s.Service().Dialect, s.Service().Kind), "url": s.URL, "exclusive": true}
+	body := map[string]any{"kind": cmp.Or(s.Service().Dialect, s.Service().Kind), "url": s.URL}
 	if s.Key != "" {
 		body["key"] = s.Key
 	}

@@ -27,8 +27,8 @@ func TestBackends_OfTenants(t *testing.T) {
 			t.Errorf("%s: got the backend %q, want %q: %s", ref, got, want, r.Body)
 		}
 	}
-	cli(b.ID, putArgs(t, "one", one, "--tenant", a.ID)...)
-	cli(a.ID, putArgs(t, "two", two, "--tenant", b.ID)...)
+	cli(b.ID, putArgs(t, "one", one, "--tenant", a.ID, "--exclusive=false")...)
+	cli(a.ID, putArgs(t, "two", two, "--tenant", b.ID, "--exclusive=false")...)
 	before := root.Want(t, 200, "GET", "/v1/admin/tenants/tnt_demo", nil).At("tenant.entitlements")
 	cli("the memory of "+b.ID, putArgs(t, "two", two)...)
 	if got := root.Want(t, 200, "GET", "/v1/admin/tenants/tnt_demo", nil).At("tenant.entitlements"); !reflect.DeepEqual(got, before) {

@@ -198,7 +198,7 @@ func TestSelfHosted_CutOff(t *testing.T) {
 	}
 }
 
-// A model that can't call tools answers a call with tools only as the last resort, and says so.
+// llama.cpp would answer a call with tools without them, so a model that can't call tools gets no such call.
 func TestSelfHosted_Tools(t *testing.T) {
 	t.Parallel()
 	const tools = hello + `,"tools":[{"type":"function","function":{"name":"find"}}]`
@@ -207,16 +207,19 @@ func TestSelfHosted_Tools(t *testing.T) {
 	put := s.define(t, "smol", `"tool_ids":["tool.echo"]`)
 	trial := s.Root.Want(t, 200, "POST", "/v1/admin/backends/"+s.name+":test", nil)
 	for _, a := range []harness.Answer{put, trial} {
-		if !strings.Contains(a.Str("warnings.0"), "dropped") {
-			t.Errorf("got %s, want a warning that tools are dropped", a.Body)
+		if !strings.Contains(a.Str("warnings.0"), "fail") {
+			t.Errorf("got %s, want a warning that calls fail", a.Body)
 		}
 	}
 
-	if a := s.post(t, chatAPI, "smol", tools); a.Str("route.ignored_fields.0") != "tools" {
-		t.Errorf("got %s, want an answer with tools among the ignored fields", a.Body)
+	if a := s.post(t, chatAPI, "smol", tools); a.Str("error.details.reason") != "tools_unsupported" {
+		t.Errorf("got %s, want the reason tools_unsupported", a.Body)
 	}
-	if a := s.post(t, chatAPI, "smol", tools+`,"tool_choice":"required"`); a.Str("error.details.reason") != "tools_unsupported" {
-		t.Errorf("got %s for a required tool, want the reason tools_unsupported", a.Body)
+	if run := runAs(t, s.Tenant, harness.Question("Where?")); run.Str("run.error.details.reason") != "tools_unsupported" {
+		t.Errorf("got %s, want a run that fails with the reason tools_unsupported", run.Body)
+	}
+	if a := s.post(t, chatAPI, "smol", tools+`,"tool_choice":"none"`); a.Status != 200 {
+		t.Errorf("got %s for a call that allows no tool, want an answer", a.Body)
 	}
 
 	startLlama(t, s.Tenant, true, llamaSays("Looked up."))

@@ -136,11 +136,10 @@ func TestListener_UnknownFields(t *testing.T) {
 	}
 }
 
-// TestListener_BilledOnce checks that a repeated call with the same request_id is billed once, and that a different call with
-// that id is billed separately.
+// TestListener_RepeatedCalls checks that each call counts, also if it repeats a request_id or an Idempotency-Key.
 //
 // Requirements: B5.
-func TestListener_BilledOnce(t *testing.T) {
+func TestListener_RepeatedCalls(t *testing.T) {
 	t.Parallel()
 	invoke := func(text, id string) string {
 		return `{"request":{"request_id":"` + id + `","operation":"chat","model_ref":"builtin/echo-1","input":{"messages":[{"role":"user","content":"` + text + `"}]}}}`
@@ -164,12 +163,12 @@ func TestListener_BilledOnce(t *testing.T) {
 			for range 3 {
 				do(calls[0])
 			}
-			if a := tn.Want(t, 200, "GET", "/v1/usage", nil); a.Int("usage.rows.0.total_tokens") != 3 {
-				t.Errorf("one call of 3 tokens, sent three times: %s", a.Body)
+			if a := tn.Want(t, 200, "GET", "/v1/usage", nil); a.Int("usage.rows.0.total_tokens") != 9 {
+				t.Errorf("a call of 3 tokens, sent three times: %s", a.Body)
 			}
 			do(calls[1])
-			if a := tn.Want(t, 200, "GET", "/v1/usage", nil); a.Int("usage.rows.0.total_tokens") != 6 {
-				t.Errorf("two calls of 3 tokens: %s", a.Body)
+			if a := tn.Want(t, 200, "GET", "/v1/usage", nil); a.Int("usage.rows.0.total_tokens") != 12 {
+				t.Errorf("four calls of 3 tokens: %s", a.Body)
 			}
 		})
 	}

@@ -39,7 +39,6 @@ func (p *Provider) markToolless(ctx context.Context, described modelList, list [
 		err := p.client.JSON(ctx, transport.Request{Path: path, Unversioned: true, Patience: propsPatience}, &props)
 		if err == nil && props.Template.Tools != nil && !*props.Template.Tools {
 			m.UnsupportedInputs = append(m.UnsupportedInputs, model.InputTools)
-			m.DropsTools = true
 		}
 	}
 }

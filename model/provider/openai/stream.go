@@ -194,7 +194,7 @@ func (b *builder) say(text string, sink func(model.Delta) error) error {
 	if text == "" || sink == nil {
 		return nil
 	}
-	return sink(model.Delta{Text: text})
+	return sink(model.Delta{Text: text, Refusal: b.refused})
 }
 
 // textOf returns what a message, or a part of one, adds to the text. Another node sends a refusal's

@@ -122,7 +122,7 @@ func (b *builder) push(d model.Delta) error {
 
 // say passes on a piece of a message.
 func (b *builder) say(it *item, piece string) error {
-	d := model.Delta{Text: piece, NewPart: b.saying != nil && b.saying != it}
+	d := model.Delta{Text: piece, Refusal: b.refused, NewPart: b.saying != nil && b.saying != it}
 	b.saying = it
 	return b.push(d)
 }

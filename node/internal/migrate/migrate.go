@@ -13,6 +13,8 @@ package migrate
 import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/toolseal"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
@@ -24,6 +26,9 @@ func Declare(reg *storage.Registry, agents *agent.Commands) {
 		{Version: 19, Apply: includePrivateMemory},
 		// Sealing needs the seal key, which a member may lack, so a background task does the work.
 		{Version: 21, Apply: toolseal.Request},
+		// Reading all usage records takes too long for a command, so a background task does the work.
+		{Version: 22, Apply: backend.RequestReviews},
+		{Version: 22, Apply: model.DropBillingIDs},
 	} {
 		reg.Declare(migration)
 	}

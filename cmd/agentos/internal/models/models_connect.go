@@ -61,8 +61,8 @@ func modelsConnectCommand(a *cli.App) *cobra.Command {
 		Short: "Connect a model server, or change its settings",
 		Long: `Connect a model server, or change its settings. All nodes use it at once. The node first lists the
 server's models, and stores nothing if the server doesn't respond. The tenant of your API key may then use the models,
-or the tenants that --tenant names, with commas between them. The backend then belongs to those: they get their own and
-shared backends by automatic choice, and none of other tenants. With --exclusive, no other tenant can use it.
+or the tenants that --tenant names, with commas between them. A new backend with --tenant serves only those tenants, and a
+later --tenant adds to them. A backend without --tenant is shared by all tenants that are entitled to it.
 
 NAME becomes the prefix of the models' names. If NAME is one of the kinds below, --kind can be left out, and most kinds
 have a default URL. Here --key-file is the model server's API key; the key for the node comes from AGENTOS_KEY_FILE or
@@ -108,7 +108,7 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 	f.StringVar(&keyFile, "key-file", "", "file that holds the key of the model server; it is sent to the node and encrypted there; - reads standard input")
 	f.StringVar(&onNodes, "node-key-file", "", "instead of --key-file: absolute path of a file with the key, which every node reads")
 	f.StringVar(&b.Region, "region", "", "region of the model provider, if it has regions")
-	f.BoolVar(&exclusive, "exclusive", false, "only the tenants of --tenant can use the backend; it stays so until --exclusive=false")
+	f.BoolVar(&exclusive, "exclusive", false, "only the backend's tenants can use it, as in a new one with --tenant; --exclusive=false shares it")
 	credentials.define(cmd)
 	cli.FileFlag(cmd, &file, "JSON or YAML file with fields of the backend, such as model_settings")
 	return cmd

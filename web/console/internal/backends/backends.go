@@ -98,7 +98,10 @@ func page(title, button string, tenants []client.Tenant, stored *client.Connecte
 				Placeholder: emptyURL, Hint: "For a self-hosted server, the URL usually ends in /v1.",
 			},
 			{Name: "tenants", Label: "Tenants that own this backend", Kind: form.Checks, Options: options, Required: stored == nil},
-			{Name: "exclusive", Label: "Allow only the selected tenants to use this backend", Kind: form.Flag},
+			{
+				Name: "exclusive", Label: "Allow only the selected tenants to use this backend", Kind: form.Flag,
+				Hint: "If this is off, every tenant of the cluster that is entitled to the backend can use it, with this API key.",
+			},
 			{Name: "backend.region", Label: "Provider region", Hint: "Set a region only if the provider has regions.", Advanced: true},
 			{
 				Name: "backend.model_settings", Label: "Model settings", Kind: form.JSON, Advanced: true,
@@ -115,7 +118,7 @@ func connect(q *ui.Request) error {
 		return err
 	}
 	tenants, likely := q.Tenants()
-	blank := settings{Backend: client.BackendPut{Kind: "openai"}}
+	blank := settings{Backend: client.BackendPut{Kind: "openai"}, Exclusive: true}
 	if likely != "" {
 		blank.Tenants = []string{likely}
 	}
@@ -126,9 +129,7 @@ func connect(q *ui.Request) error {
 		if _, err := q.API.GetBackend(q.Context(), s.Name); err == nil {
 			return fault.New(fault.Conflict, "The name must be new; %s is already connected.", s.Name).With("field", "name")
 		}
-		if s.Exclusive {
-			s.Backend.Exclusive = &s.Exclusive
-		}
+		s.Backend.Exclusive = &s.Exclusive
 		return put(q, s, client.Call{IfNoneMatch: "*"})
 	})
 }
