@@ -35,7 +35,8 @@ type Agent struct {
 	ReasoningEffort string   `json:"reasoning_effort,omitempty"`
 	// Timezone, if set, is the IANA time zone in which the model is told the date.
 	Timezone string `json:"timezone,omitempty"`
-	// MemoryOwner says whose memory the built-in tools of the agent's runs use; "" stands for the tenant's.
+	// MemoryOwner says whose memory the built-in tools of the agent's runs use. With "", a run that
+	// has a user writes to that user's memory, and reads there first; other runs use the tenant's.
 	MemoryOwner string `json:"memory_owner,omitempty"`
 	// SummarizeContext makes runs summarise what no longer fits the model's context.
 	SummarizeContext bool `json:"summarize_context,omitempty"`
@@ -56,11 +57,12 @@ const (
 	Public = "public"
 )
 
-// The owners of a memory besides the tenant.
+// The owners of a memory.
 const (
-	RunMemory   = "run"
-	UserMemory  = "user"
-	AgentMemory = "agent"
+	TenantMemory = "tenant"
+	RunMemory    = "run"
+	UserMemory   = "user"
+	AgentMemory  = "agent"
 	// PartnerMemory gives each tenant of another organisation its own memory. This organisation's runs use the tenant's.
 	PartnerMemory = "partner"
 )

@@ -10,7 +10,7 @@ import (
 )
 
 // CheckAgent validates a as PutAgent does, and changes it to the form in which it would be stored.
-func (c *Catalog) CheckAgent(_ context.Context, by tenancy.Actor, a *Agent) (err error) {
+func (c *Catalog) CheckAgent(ctx context.Context, by tenancy.Actor, a *Agent) (err error) {
 	if err := by.CheckTenant("tenant_id", a.TenantID); err != nil {
 		return err
 	}
@@ -18,6 +18,11 @@ func (c *Catalog) CheckAgent(_ context.Context, by tenancy.Actor, a *Agent) (err
 	if err := a.normalize(); err != nil {
 		return err
 	}
+	err = c.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error { return a.fitMemoryOwner(r) })
+	if err != nil {
+		return err
+	}
+
 	if a.InputSchema, err = compactSchema("input", "agent.input_schema", a.InputSchema, c.schemas); err != nil {
 		return err
 	}

@@ -100,6 +100,9 @@ func (c *Commands) PutAgent(tx storage.Tx, by tenancy.By, a *Agent) error {
 	if err := a.normalize(); err != nil {
 		return err
 	}
+	if err := a.fitMemoryOwner(tx); err != nil {
+		return err
+	}
 	_, err := c.store(tx, by, a, nil)
 	return err
 }

@@ -12,8 +12,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -40,6 +42,21 @@ const (
 	maxConfig       = 16 << 10
 )
 
+// fitMemoryOwner omits TenantMemory in a store that lacks feature.SafeDefaults. There, an omitted owner
+// means the tenant, and members may be unable to read the name.
+func (a *Agent) fitMemoryOwner(r storage.Reader) error {
+	if a.MemoryOwner != TenantMemory {
+		return nil
+	}
+
+	err := feature.SafeDefaults.Require(r)
+	if fault.Is(err, fault.UnsupportedCapability) {
+		a.MemoryOwner = ""
+		return nil
+	}
+	return err
+}
+
 // normalize fills in defaults and validates a. Errors name the field.
 func (a *Agent) normalize() error {
 	a.Name = cmp.Or(a.Name, a.ID)
@@ -51,9 +68,6 @@ func (a *Agent) normalize() error {
 	if a.OnlyTool != "" && len(a.ToolIDs) == 0 {
 		a.ToolIDs = []string{a.OnlyTool}
 	}
-	if a.MemoryOwner == "tenant" {
-		a.MemoryOwner = ""
-	}
 	if a.A2A == "none" {
 		a.A2A = ""
 	}
@@ -62,7 +76,7 @@ func (a *Agent) normalize() error {
 		return badID("agent_id")
 	case !slices.Contains([]string{"", Tenant, Public}, a.A2A):
 		return fault.Invalid("agent.a2a", "The field a2a must be \"none\", \"tenant\" or \"public\".")
-	case !slices.Contains([]string{"", RunMemory, UserMemory, AgentMemory, PartnerMemory}, a.MemoryOwner):
+	case !slices.Contains([]string{"", RunMemory, UserMemory, AgentMemory, PartnerMemory, TenantMemory}, a.MemoryOwner):
 		return fault.Invalid("agent.memory_owner", "memory_owner must be \"run\", \"user\", \"agent\", \"partner\" or \"tenant\".")
 	case a.Status != Active && a.Status != Inactive && a.Status != Deprecated:
 		return fault.Invalid("agent.status", "An agent's status must be active, inactive or deprecated.")

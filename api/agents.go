@@ -56,7 +56,7 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, a.TenantID, toolID)
 		switch {
 		case fault.Is(err, fault.NotFound) && !c.planned.hasTool(toolID):
-			warn("Tool %s not found; the agent will run without it.", toolID)
+			warn("Tool %s not found; runs of this agent will fail until the tool is added.", toolID)
 		case err == nil && entitled != nil && !t.In(entitled) && !slices.ContainsFunc(t.Offered(), func(o agent.Tool) bool { return o.In(entitled) }):
 			warn("The tenant may not use the tool %s; the agent will run without it.", toolID)
 		}

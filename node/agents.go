@@ -22,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/local"
@@ -65,6 +66,7 @@ func (n *Node) openMemory() {
 		Connected:     &connectedEmbedder{w.gateway, w.directory, w.backends, w.rulesets, w.store},
 		Tenants:       activeTenants(w.directory),
 		DefaultScreen: n.screenOldValues,
+		OnDemand:      tool.IsRunMemory,
 		IndexBytes:    n.memoryLimit() / 8,
 		Logger:        n.log.Named("memory"),
 	})
@@ -311,6 +313,13 @@ func (n *Node) openSchedules() {
 	n.down.close("schedules", w.schedules.Close)
 }
 
+// hasFeature reports whether the cluster's store version has a feature.
+func (n *Node) hasFeature(f feature.Feature) bool {
+	members := n.cluster.members.Load()
+
+	return members != nil && f.In(members.StoreVersion())
+}
+
 func (n *Node) openLoop() {
 	w := &n.w
 	w.runtime = loop.New(loop.Options{
@@ -321,6 +330,7 @@ func (n *Node) openLoop() {
 		Leases:    w.sessions,
 		Agents:    w.catalog,
 		Tenants:   w.directory,
+		Has:       n.hasFeature,
 		Gateway:   w.gateway,
 		Limiter:   n.w.modelLimiter,
 		Ended:     n.runEnded,

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
@@ -94,6 +95,9 @@ func (w *worker) plan() (*Plan, error) {
 		}
 		w.tenant, p.MayInvoke = tenant, w.original().Auth.Has(tenancy.ToolsInvoke)
 		w.memoryOwner = a.MemoryOwner
+		if !w.r.has(feature.SafeDefaults) {
+			w.memoryOwner = cmp.Or(a.MemoryOwner, agent.TenantMemory)
+		}
 		w.caller = model.Caller{
 			Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID,
 			UserID: work.Request.Context.UserID, Exempt: work.Origin != "", BuyerID: work.BuyerID,
@@ -107,6 +111,9 @@ func (w *worker) plan() (*Plan, error) {
 		p.Tools = tool.Allowed(defined, entitled, tooling.Allowlist, tooling.Denymap)
 		for _, one := range tool.Omitted(a.ToolIDs, defined, entitled, tooling.Allowlist, tooling.Denymap) {
 			p.ToolsOmitted = append(p.ToolsOmitted, payload.OmittedTool(one))
+		}
+		if err := w.checkToolsExist(a, defined, entitled); err != nil {
+			return err
 		}
 		if work.CanPark { // whoever reads the journal knows that steps may overlap
 			p.MaxParallel = work.Request.Options.MaxParallelCalls
@@ -131,6 +138,25 @@ func (w *worker) plan() (*Plan, error) {
 		return w.planInput(p, a)
 	})
 	return p, err
+}
+
+// has reports whether the cluster has a feature.
+func (r *Runtime) has(f feature.Feature) bool { return r.o.Has == nil || r.o.Has(f) }
+
+// checkToolsExist fails a run that would answer without one of its agent's tools. A run that has taken a
+// step goes on, because it may have acted, and a call of the missing tool gets an error of its own.
+func (w *worker) checkToolsExist(a *agent.Agent, defined []agent.Tool, entitled []string) error {
+	tooling := &w.work.Request.Tooling
+	missing := tool.Missing(a.ToolIDs, defined, entitled, tooling.Allowlist, tooling.Denymap)
+	if len(missing) == 0 || a.OnlyTool != "" || !w.r.has(feature.SafeDefaults) {
+		return nil
+	}
+
+	if slices.ContainsFunc(w.work.Journal, func(e event.Envelope) bool { return e.Type == event.StepStarted }) {
+		return nil
+	}
+	return fault.New(fault.NotFound, "There is no tool %s; add the tool, or remove it from the agent's tool_ids.",
+		fault.Enumerate(missing)).With("reason", unknownTool)
 }
 
 // overshares reports whether a's calls of t would give a partner's run memory that it may not share.

@@ -18,7 +18,7 @@ const (
 	maxFailures = 7
 )
 
-// stored adds a new value to its tenant's backlog.
+// stored adds a value to its tenant's backlog.
 func (s *Store) stored(p place) {
 	x := s.indexing
 	if x == nil || !s.connected.Any() {

@@ -359,7 +359,7 @@ func (x *indexing) lacking(ctx context.Context, tenantID, model, after string) (
 			next = key
 			p, ok := placeOf(tenantID, key)
 			rec, err := decode(raw)
-			if !ok || err != nil {
+			if !ok || err != nil || x.s.onDemand(p.namespace) {
 				return true
 			}
 			var vector []byte

@@ -68,6 +68,9 @@ type Options struct {
 	Tenants func(ctx context.Context, visit func(tenantID string) error) error
 	// DefaultScreen returns the Screen for the values of a namespace that were stored without one. It may be nil.
 	DefaultScreen func(ctx context.Context, tenantID, namespace string) (Screen, error)
+	// OnDemand reports whether the values of a namespace go to a connected model only when a search by
+	// meaning reads that namespace. It may be nil.
+	OnDemand func(namespace string) bool
 	// IndexBytes limits the memory of the search indexes of all tenants. The default is 256 MiB.
 	IndexBytes int64
 	// Logger may be nil.
@@ -86,6 +89,7 @@ type Store struct {
 
 	connected Connected
 	tenants   func(context.Context, func(string) error) error
+	onDemand  func(namespace string) bool
 	indexing  *indexing // nil without connected
 
 	searchFailures sync.Map // the failure of the connected model in each tenant's last search
@@ -96,9 +100,13 @@ type Store struct {
 // New returns a Store, which must be closed. With Options.Connected, it must be created before the store starts.
 func New(o Options) *Store {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
+	if o.OnDemand == nil {
+		o.OnDemand = func(string) bool { return false }
+	}
+
 	s := &Store{
 		store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger,
-		connected: o.Connected, tenants: o.Tenants, defaultScreen: o.DefaultScreen,
+		connected: o.Connected, tenants: o.Tenants, onDemand: o.OnDemand, defaultScreen: o.DefaultScreen,
 		indexes: &indexCache{limit: cmp.Or(o.IndexBytes, defaultIndexBytes), byPrefix: map[string]*namespaceIndex{}},
 		builder: newBuilder(),
 	}
@@ -180,7 +188,9 @@ func (s *Store) Put(ctx context.Context, by tenancy.Actor, w Write) (item *Item,
 	if err != nil {
 		return nil, false, index, err
 	}
-	s.stored(place{args.TenantID, w.Namespace, w.Key})
+	if !s.onDemand(w.Namespace) {
+		s.stored(place{args.TenantID, w.Namespace, w.Key})
+	}
 	return &Item{
 		TenantID: args.TenantID, Namespace: w.Namespace, Key: w.Key, Value: w.Value, Metadata: w.Metadata,
 		CreatedAt: done.CreatedAt, UpdatedAt: done.UpdatedAt,

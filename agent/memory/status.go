@@ -59,6 +59,9 @@ func (s *Store) Status(ctx context.Context, r storage.Read, tenantID, namespace 
 		if err == nil && st.EmbeddingModel != "" {
 			st.LastError, err = s.lastError(v, tenantID, &st)
 		}
+		if st.LastError == "" && st.Pending > 0 && s.onDemand(namespace) {
+			st.LastError = "The values of this namespace are embedded only when it is searched by meaning."
+		}
 		return err
 	})
 	return st, index, err

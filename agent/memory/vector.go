@@ -62,6 +62,10 @@ func (s *Store) meanings(f *finder, by *tenancy.Auth) (err error) {
 	}
 	s.reportSearch(by.TenantID, f.connected.model, err) // the built-in model still finds something
 
+	if err == nil && s.onDemand(f.namespace) {
+		return s.indexing.embedSearched(f)
+	}
+
 	return nil
 }
 

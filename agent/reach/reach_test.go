@@ -73,11 +73,19 @@ func describe(s *reach.Set) string {
 	return text
 }
 
+// emptyStore belongs to no cluster, and so has every feature.
+type emptyStore struct{}
+
+func (emptyStore) Get(string) ([]byte, error) { return nil, nil }
+
+func (emptyStore) Scan(storage.Range, func(string, []byte) bool) error { return nil }
+
 func TestOf(t *testing.T) {
 	const named = `"kind":"search","config":{"namespace":"manual"}`
 
 	for _, c := range []struct{ owner, toolID, fields, want string }{
-		{"", "tool.kv.get", "", "[kv] memory:read mixed"},
+		{"", "tool.kv.get", "", "[kv] memory:read"},
+		{"tenant", "tool.kv.get", "", "[kv] memory:read mixed"},
 		{"agent", "tool.kv.put", "", "[kv.agent.c] memory:write mixed"},
 		{"partner", "tool.kv.put", "", "[] memory:write mixed"},
 		{"user", "tool.kv.get", "", "[] memory:read user"},
@@ -90,7 +98,7 @@ func TestOf(t *testing.T) {
 		{"", "tool.x", `"kind":"http","bind":{"who":"principal_id"}`, "[] principal"},
 		{"", "tool.x", `"kind":"agent","config":{"agent_id":"far","organization":"globex"}`, "[] far[globex]"},
 	} {
-		reached, err := reach.Of(nil, cycle(c.owner, c.toolID, c.fields), "tnt_a", "a")
+		reached, err := reach.Of(emptyStore{}, cycle(c.owner, c.toolID, c.fields), "tnt_a", "a")
 		if err != nil {
 			t.Fatal(err)
 		}

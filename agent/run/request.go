@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -151,6 +152,10 @@ func only[T any](option *T, is GivenOptions) *T {
 	}
 	return option
 }
+
+// DefaultPersonWait is how long a run may wait for approvals and answers beyond its timeout, unless its
+// request sets timeout_ms or max_wait_ms, or its agent sets max_wait_ms.
+const DefaultPersonWait = 24 * time.Hour
 
 // Complete completes o: options from the request take precedence over the agent's defaults, and those over the platform's.
 func (g GivenOptions) Complete(o RunOptions, d agent.RunDefaults) RunOptions {
@@ -353,6 +358,8 @@ type Meta struct {
 	EventKey string
 	// RetryOf is the event's failed run, from which the new run takes EventKey over.
 	RetryOf string
+	// Succeeds is the run of an equal but earlier event, from which the new run takes EventKey over.
+	Succeeds string
 	// TriggerID is the event's trigger. EventMayRetry says that a repetition of the event may retry the run.
 	TriggerID     string
 	EventMayRetry bool

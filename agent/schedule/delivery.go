@@ -100,9 +100,22 @@ func (s *Service) accept(ctx context.Context, v *stored, e *trigger.Event, meta 
 	matches := s.match(v, e) == nil
 
 	earlier, retries, err := s.earlierRun(ctx, v, meta.EventKey, matches && meta.EventMayRetry)
-	switch {
-	case err != nil:
+	if err != nil {
 		return result, err
+	}
+
+	expired := false
+	if earlier != "" && e.Expires(v.Event) {
+		if expired, err = s.beyondRepeatWindow(ctx, v.TenantID, earlier); err != nil {
+			return result, err
+		}
+	}
+
+	switch {
+	case expired && matches:
+		meta.Succeeds = earlier
+	case expired:
+		return result, nil
 	case retries:
 		meta.RetryOf = earlier
 	case earlier != "":
@@ -157,6 +170,16 @@ func (s *Service) earlierRun(
 
 	runID, err = s.o.Runs.RunOfEvent(ctx, v.TenantID, eventKey)
 	return runID, false, err
+}
+
+// beyondRepeatWindow reports whether an event's run was created at least trigger.RepeatWindow ago.
+func (s *Service) beyondRepeatWindow(ctx context.Context, tenantID, runID string) (bool, error) {
+	r, _, err := s.o.Queries.Get(ctx, storage.Read{}, tenantID, runID)
+	if fault.Is(err, fault.NotFound) { // it has just been deleted
+		return true, nil
+	}
+
+	return err == nil && time.Since(r.CreatedAt) >= trigger.RepeatWindow, err
 }
 
 // match returns why an event doesn't match the trigger's rule, or nil.

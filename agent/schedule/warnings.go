@@ -51,21 +51,30 @@ func (s *Service) logOutcome(v *stored, outcome *recordArgs) {
 	}
 }
 
-// Warnings describes steps in the cron line that don't give the interval which they suggest. A step
-// selects values within one field, so "*/90" in the minutes means hourly. Such lines are valid, and
-// keep their meaning.
-func (s *Schedule) Warnings() (warnings []string) {
+// cronField describes one field of a cron line.
+type cronField struct {
+	unit, cycle string
+	values      int
+	// regular says that a step which divides values gives equal intervals, so that others are
+	// probably mistakes. Months differ in length, and nothing divides seven days.
+	regular bool
+}
+
+// cronStep is a part of a cron line with a step, such as "*/15".
+type cronStep struct {
+	cronField
+	text, from string
+	every      int
+}
+
+// steps returns the parts of the cron line that have steps.
+func (s *Schedule) steps() (steps []cronStep) {
 	fields := strings.Fields(s.Cron)
 	if len(fields) != 5 {
 		return nil
 	}
-	for i, f := range [...]struct {
-		unit, cycle string
-		values      int
-		// regular says that a step which divides values gives equal intervals, so that others are
-		// probably mistakes. Months differ in length, and nothing divides seven days.
-		regular bool
-	}{
+
+	for i, f := range [...]cronField{
 		{"minutes", "hour", 60, true},
 		{"hours", "day", 24, true},
 		{"days", "month", 31, false},
@@ -73,21 +82,34 @@ func (s *Schedule) Warnings() (warnings []string) {
 		{"days", "week", 7, false},
 	} {
 		for part := range strings.SplitSeq(fields[i], ",") {
-			from, every, _ := strings.Cut(part, "/")
-			step, err := strconv.Atoi(every)
-			var effect string
-			switch {
-			case err != nil || step < 1:
-				continue
-			case step > f.values:
-				effect = "it matches once"
-			case f.regular && f.values%step != 0 && !strings.Contains(from, "-"):
-				effect = "the intervals are uneven, because the count restarts"
-			default:
-				continue
+			from, text, _ := strings.Cut(part, "/")
+			if every, err := strconv.Atoi(text); err == nil && every > 0 {
+				steps = append(steps, cronStep{cronField: f, text: part, from: from, every: every})
 			}
-			warnings = append(warnings, fmt.Sprintf("%q in the cron expression doesn't mean every %d %s: %s each %s.",
-				part, step, f.unit, effect, f.cycle))
+		}
+	}
+	return steps
+}
+
+// checkSteps refuses a step that exceeds its field. A step selects values within one field, so "*/90" in
+// the minutes would run hourly. Stored lines aren't checked, and keep that meaning.
+func (s *Schedule) checkSteps() error {
+	for _, step := range s.steps() {
+		if step.every > step.values {
+			return fault.Invalid("schedule.cron", "%q in the cron expression can't mean every %d %s, because the count restarts "+
+				"each %s. The step must be at most %d; list the times instead, or use several schedules.",
+				step.text, step.every, step.unit, step.cycle, step.values)
+		}
+	}
+	return nil
+}
+
+// Warnings describes the steps in the cron line that give unequal intervals.
+func (s *Schedule) Warnings() (warnings []string) {
+	for _, step := range s.steps() {
+		if step.regular && step.values%step.every != 0 && !strings.Contains(step.from, "-") {
+			warnings = append(warnings, fmt.Sprintf("%q in the cron expression doesn't mean every %d %s: the intervals are "+
+				"uneven, because the count restarts each %s.", step.text, step.every, step.unit, step.cycle))
 		}
 	}
 	return warnings

@@ -36,7 +36,7 @@ func (s *Set) CheckCall(ctx context.Context, in Invocation) error {
 	switch _, isSearch := kind.(Search); {
 	case err != nil:
 	case isSearch:
-		_, err = in.searchNamespace()
+		_, err = in.searchNamespaces()
 	case in.Tool.ID == KVPut, in.Tool.ID == KVGet:
 		_, err = in.namespace(SharedScope(in.Tool))
 	case in.Tool.ID == HTTPFetch:

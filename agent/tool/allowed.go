@@ -2,6 +2,7 @@ package tool
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent"
 )
@@ -29,6 +30,23 @@ func excluded(t *agent.Tool, entitled, allow, deny []string) string {
 		return NotAllowed
 	}
 	return ""
+}
+
+// Missing returns the ids in wanted for which no tool exists, apart from those that the run couldn't call
+// anyway. The arguments are those of Omitted.
+func Missing(wanted []string, existing []agent.Tool, entitled, allow, deny []string) (missing []string) {
+	for _, toolID := range wanted {
+		// A server stands for the tools whose ids begin with its own.
+		covers := func(listed string) bool { return listed == toolID || strings.HasPrefix(toolID, listed+".") }
+		overlaps := func(listed string) bool { return covers(listed) || strings.HasPrefix(listed, toolID+".") }
+		admits := func(list []string) bool { return list == nil || slices.ContainsFunc(list, overlaps) }
+
+		exists := slices.ContainsFunc(existing, func(t agent.Tool) bool { return t.In([]string{toolID}) })
+		if !exists && admits(entitled) && admits(allow) && !slices.ContainsFunc(deny, covers) {
+			missing = append(missing, toolID)
+		}
+	}
+	return missing
 }
 
 // NameOf returns the name by which models know t: its Name or, if that is empty, its id without "tool." and with underscores for

@@ -64,7 +64,7 @@ func IsRunMemory(namespace string) bool {
 }
 
 func ownerShares(a *agent.Agent) bool {
-	return a.MemoryOwner == "" || a.MemoryOwner == agent.AgentMemory
+	return a.MemoryOwner == "" || a.MemoryOwner == agent.TenantMemory || a.MemoryOwner == agent.AgentMemory
 }
 
 // SharedScope returns the scope with which t, for which Shares holds, uses the memory of the tenant or
@@ -88,7 +88,7 @@ func (in *Invocation) checkGrant(scope tenancy.Scope) error {
 	return nil
 }
 
-// namespace returns the memory namespace of the owner that the agent's definition names. Nothing in it comes from the model.
+// namespace returns the memory namespace to which the run writes. Nothing in it comes from the model.
 // A run from another organisation needs scope for it.
 func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 	if err := in.checkGrant(scope); err != nil {
@@ -96,6 +96,11 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 	}
 	switch in.MemoryOwner {
 	case "":
+		if in.User.ID != "" {
+			return in.User.Namespace(), nil
+		}
+		return kvNamespace, nil
+	case agent.TenantMemory:
 		return kvNamespace, nil
 	case agent.RunMemory:
 		return RunNamespace(in.RunID), nil
@@ -116,15 +121,25 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 		in.MemoryOwner).With("missing", []string{"memory:" + in.MemoryOwner})
 }
 
-// searchNamespace returns the namespace of a search, if the run may read it.
-func (in *Invocation) searchNamespace() (string, error) {
+// readNamespaces returns the namespaces that the run reads. A key in an earlier one hides the same key
+// in a later one.
+func (in *Invocation) readNamespaces() ([]string, error) {
+	own, err := in.namespace(tenancy.MemoryRead)
+	if in.MemoryOwner == "" && own != kvNamespace {
+		return []string{own, kvNamespace}, err
+	}
+	return []string{own}, err
+}
+
+// searchNamespaces returns the namespaces of a search, if the run may read them.
+func (in *Invocation) searchNamespaces() ([]string, error) {
 	if err := (Search{}).Check(in.Tool); err != nil { // a release may have stored the config unchecked
-		return "", err
+		return nil, err
 	}
 	if named := searchConfigOf(in.Tool).Namespace; named != "" {
-		return named, in.checkGrant(tenancy.MemoryRead)
+		return []string{named}, in.checkGrant(tenancy.MemoryRead)
 	}
-	return in.namespace(tenancy.MemoryRead)
+	return in.readNamespaces()
 }
 
 // MemoryKV returns a KV that stores values in the tenants' memory, where they count against the memory quota.
@@ -154,16 +169,19 @@ func (m memoryKV) PutKV(ctx context.Context, in *Invocation, key string, value j
 
 // GetKV implements KV.
 func (m memoryKV) GetKV(ctx context.Context, in *Invocation, key string) (json.RawMessage, error) {
-	namespace, err := in.namespace(tenancy.MemoryRead)
+	namespaces, err := in.readNamespaces()
 	if err != nil {
 		return nil, err
 	}
-	item, _, err := m.store.Get(ctx, storage.Read{}, in.Auth.TenantID, namespace, key)
-	switch {
-	case fault.Is(err, fault.NotFound):
-		return nil, nil
-	case err != nil:
-		return nil, err
+
+	for _, namespace := range namespaces {
+		item, _, err := m.store.Get(ctx, storage.Read{}, in.Auth.TenantID, namespace, key)
+		if err == nil {
+			return item.Value, nil
+		}
+		if !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
 	}
-	return item.Value, nil
+	return nil, nil
 }

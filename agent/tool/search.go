@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
-	"github.com/nexixai/agentos/storage"
 )
 
 // Limits of a search.
@@ -83,11 +82,13 @@ func (Search) Check(t *agent.Tool) error {
 func (Search) Repeatable(*agent.Tool, json.RawMessage) bool { return true }
 
 // Invoke implements Kind.
-func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, err error) {
-	c := searchConfigOf(in.Tool)
-	if c.Namespace, err = in.searchNamespace(); err != nil {
+func (k Search) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, error) {
+	namespaces, err := in.searchNamespaces()
+	if err != nil {
 		return nil, err
 	}
+
+	c := searchConfigOf(in.Tool)
 	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults), Screen: in.Screen}
 	if json.Unmarshal(in.Input, &q.Filters) != nil {
 		return nil, fault.Invalid("input", "The input must be an object with the field \"query\".")
@@ -99,12 +100,12 @@ func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, 
 			delete(q.Filters, name)
 		}
 	}
-	found, _, err := k.Memory.Search(ctx, storage.Read{}, in.Auth, c.Namespace, q)
+	found, err := k.Memory.SearchLayers(ctx, in.Auth, namespaces, q)
 	if err != nil {
 		return nil, err
 	}
 	if len(found.Results) == 0 {
-		return k.explainEmpty(ctx, in, c.Namespace, q, found.Note)
+		return k.explainEmpty(ctx, in, namespaces, q, found.Note)
 	}
 	return encodeResults(found.Results, found.Note)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/internal/rawjson"
-	"github.com/nexixai/agentos/storage"
 )
 
 // maxProbedFilters limits the further searches that explain an empty result.
@@ -25,9 +24,9 @@ type emptyResult struct {
 // explainEmpty returns an empty result that tells the model which of its filters to change. note is
 // that of the search.
 func (k Search) explainEmpty(
-	ctx context.Context, in *Invocation, namespace string, q memory.Query, note string,
+	ctx context.Context, in *Invocation, namespaces []string, q memory.Query, note string,
 ) (json.RawMessage, error) {
-	names := k.excludingFilters(ctx, in, namespace, q)
+	names := k.excludingFilters(ctx, in, namespaces, q)
 	result := emptyResult{Results: []searchResult{}, ExcludedBy: names}
 
 	if len(names) > 0 {
@@ -45,7 +44,7 @@ func (k Search) explainEmpty(
 // excludingFilters returns the model's filters that exclude every match on their own, or else all of
 // the model's filters. It searches by keyword, which calls no model and so costs nothing. Bound
 // arguments apply to each search, or the answer would reveal what other callers' values contain.
-func (k Search) excludingFilters(ctx context.Context, in *Invocation, namespace string, q memory.Query) []string {
+func (k Search) excludingFilters(ctx context.Context, in *Invocation, namespaces []string, q memory.Query) []string {
 	isBound := func(name string) bool { return in.Tool.Bind[name] != "" }
 	chosen := slices.DeleteFunc(slices.Sorted(maps.Keys(q.Filters)), isBound)
 	if len(chosen) == 0 || len(chosen) > maxProbedFilters {
@@ -56,7 +55,7 @@ func (k Search) excludingFilters(ctx context.Context, in *Invocation, namespace 
 		probe := memory.Query{Query: q.Query, Mode: memory.Keyword, Limit: 1, Filters: maps.Clone(q.Filters)}
 		maps.DeleteFunc(probe.Filters, func(name string, _ any) bool { return !isBound(name) && !slices.Contains(names, name) })
 
-		found, _, err := k.Memory.Search(ctx, storage.Read{}, in.Auth, namespace, probe)
+		found, err := k.Memory.SearchLayers(ctx, in.Auth, namespaces, probe)
 		return err == nil && len(found.Results) == 0 // a failure only makes the explanation less precise
 	}
 	if q.Mode == memory.Keyword && findsNothingWith() {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -72,6 +73,15 @@ func (e *Event) Key(triggerID string) string {
 // MayRetry reports whether the event may start another run after its run has failed. An event with a
 // message id may not: its sender repeats it because a response was lost, not to ask again.
 func (e *Event) MayRetry(c *Config) bool { return c.RetryFailed && e.messageID == "" }
+
+// RepeatWindow is how long an equal body counts as the same event, if nothing else identifies the event.
+const RepeatWindow = 5 * time.Minute
+
+// Expires reports whether the event is a new one once RepeatWindow has passed. A signed event never is,
+// because anybody who has seen its delivery could send that again.
+func (e *Event) Expires(c *Config) bool {
+	return c.Verify == Bearer && !c.RetryFailed && e.messageID == ""
+}
 
 // AddTo appends the event to the input of a trigger's stored request, and chooses the conversation.
 func (e *Event) AddTo(req *run.Request, triggerID string, c *Config) error {

@@ -26,18 +26,14 @@ func (c *Config) Warnings() []string {
 }
 
 // Warnings names the personal logins, and the unapproved tools with effects, that an event's text could
-// make an agent or the agents that it calls use. It also warns if the runs have no time to wait for
-// approvals. A warning is no reason to fail, so it ignores errors.
+// make an agent or the agents that it calls use. A warning is no reason to fail, so it ignores errors.
 func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID string, req *run.Request) []string {
 	reached, err := reach.Of(r, definitions, tenantID, agentID)
 	if err != nil {
 		return nil
 	}
 
-	// The request's own demands also bind the tools of a partner, which are unknown here.
-	mayWait := req.Tooling.ApproveAll || len(req.Tooling.RequireApproval) > 0
 	var exposed []string
-
 	for _, a := range reached.Agents {
 		for _, t := range toolsOf(r, definitions, tenantID, a.ID) {
 			if !isAllowed(&t, &req.Tooling, a.ID == agentID) {
@@ -46,15 +42,10 @@ func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID
 			if isExposed(&t, &req.Tooling) {
 				exposed = append(exposed, t.ID)
 			}
-			mayWait = mayWait || t.Approval == agent.Always
 		}
 	}
 
-	warnings := append(loginWarnings(agentID, reached.PersonalServers), exposureWarnings(agentID, exposed)...)
-	if mayWait {
-		warnings = append(warnings, waitWarnings(req, runDefaults(r, definitions, tenantID, agentID))...)
-	}
-	return warnings
+	return append(loginWarnings(agentID, reached.PersonalServers), exposureWarnings(agentID, exposed)...)
 }
 
 func exposureWarnings(agentID string, exposed []string) []string {
@@ -70,23 +61,6 @@ func exposureWarnings(agentID string, exposed []string) []string {
 	return []string{fmt.Sprintf("Whoever writes an event's text may be able to make %s call %s without approval. "+
 		"Require approval for tools that are not idempotent, and use auto_approve for routine calls.",
 		agentID, fault.Enumerate(exposed))}
-}
-
-// waitWarnings warns if a run that needs an approval has only its timeout to wait for it.
-func waitWarnings(req *run.Request, defaults agent.RunDefaults) []string {
-	if req.GivenOptions().Complete(req.Options, defaults).MaxWaitMS > 0 {
-		return nil
-	}
-	return []string{"The trigger's runs fail if nobody approves a call within their timeout. To give approvers more " +
-		"time, set run_request.run_options.max_wait_ms."}
-}
-
-// runDefaults returns an agent's defaults, or none if the tenant doesn't have the agent.
-func runDefaults(r storage.Reader, definitions reach.Definitions, tenantID, agentID string) (defaults agent.RunDefaults) {
-	if a, err := definitions.Agent(r, tenantID, agentID); err == nil {
-		defaults, _ = agent.ParseRunDefaults(a.RunDefaults) // its put has validated them
-	}
-	return defaults
 }
 
 // loginWarnings also covers idempotent tools, because reading a person's account discloses it.

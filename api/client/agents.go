@@ -33,7 +33,8 @@ type Agent struct {
 	ReasoningEffort string   `json:"reasoning_effort,omitempty"`
 	// Timezone, if set, is the IANA time zone in which the model is told the date.
 	Timezone string `json:"timezone,omitempty"`
-	// MemoryOwner says whose memory the built-in tools use: run, user, agent, partner or tenant (the default).
+	// MemoryOwner says whose memory the built-in tools use: run, user, agent, partner or tenant.
+	// By default, a run writes to the memory of its user, if it has one, and otherwise to the tenant's.
 	MemoryOwner string `json:"memory_owner,omitempty"`
 	// SummarizeContext makes runs summarise what no longer fits the model's context.
 	SummarizeContext bool `json:"summarize_context,omitempty"`

@@ -64,6 +64,7 @@ func TestMemory_RunRuleset(t *testing.T) {
 	for _, name := range []string{"find", "kv.put", "lookup"} {
 		agent("agt_with_"+name, fmt.Sprintf(`"policy_id":"pol_clinic","tool_ids":["tool.%s"]`, name))
 	}
+	search := func() { user.Want(t, 200, "POST", "/v1/memory/kv:search", `{"query":"anything","mode":"vector"}`) }
 	for _, c := range []struct{ tool, prompt, want string }{
 		{"kv.put", "\n" + `{"key":"a","value":"denied ORC~HID"}`, ""},
 		{"find", "\n" + `{"query":"denied ORC~HID"}`, ""},
@@ -75,10 +76,12 @@ func TestMemory_RunRuleset(t *testing.T) {
 		if _, err := user.TryJournal(user.Ask(t, "agt_with_"+c.tool, c.prompt), time.Minute); err != nil {
 			t.Fatal(err)
 		}
+		search()
 		awaitEmbedded(t, s, c.want)
 	}
 	// This value has no record of its ruleset, like one that a run of an earlier release has stored.
 	user.Want(t, 201, "PUT", "/v1/memory/kv/old", harness.JSON(`{"value":"history of PAT-123456"}`))
+	search()
 	awaitEmbedded(t, s, "history of")
 	if got := regexp.MustCompile(`123456|3076543210|ORCHID`).FindAllString(embedded(s), -1); got != nil {
 		t.Errorf("the embedding model got %q, want none of them: %s", got, embedded(s))

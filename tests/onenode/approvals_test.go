@@ -198,9 +198,18 @@ func TestApprovals_SettingsWithoutEffect(t *testing.T) {
 			t.Errorf("%s: %d %s", c.body, a.Status, a.Body)
 		}
 	}
-	a := tn.Want(t, 201, "PUT", "/v1/schedules/sch_b", harness.JSON(`{"schedule":{"cron":"*/90 0 29 2 *","run_request":{%s}}}`, request))
-	if !strings.Contains(a.Str("warnings.0"), "every 90 minutes") {
-		t.Errorf("a step beyond the hour: %s", a.Body)
+	a := tn.Want(t, 201, "PUT", "/v1/schedules/sch_b", harness.JSON(`{"schedule":{"cron":"*/45 0 29 2 *","run_request":{%s}}}`, request))
+	if !strings.Contains(a.Str("warnings.0"), "every 45 minutes") {
+		t.Errorf("an uneven step: %s", a.Body)
+	}
+
+	for _, line := range []string{
+		"*/90 * * * *", "0-59/90 * * * *", "0 */36 * * *", "0 0 */45 * *", "0 0 1 */18 *", "0 0 * * */14", "0,*/90 * * * *",
+	} {
+		a := tn.Do(t, "PUT", "/v1/schedules/sch_c", harness.JSON(`{"schedule":{"cron":%q,"run_request":{%s}}}`, line, request))
+		if a.Status != 400 || !strings.Contains(a.Str("error.message"), "The step must be at most") {
+			t.Errorf("%s: got %d %s, want a refusal of the step", line, a.Status, a.Body)
+		}
 	}
 }
 

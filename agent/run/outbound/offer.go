@@ -278,6 +278,7 @@ func (c *Commands) executeHere(tx storage.Tx, st *state.State, f *run.Forwarding
 	}
 	waited := st.WaitedMS // for its turn
 	st.SetOptions(&options)
+	st.PersonWaitMS = max(st.PersonWaitMS, args.PersonWaitMS)
 	st.DeadlineMS, st.MaxWaitMS = st.DeadlineMS+waited, st.MaxWaitMS+waited
 	rec.Options, rec.DeadlineMS = &options, st.DeadlineMS
 	raw, err := storage.Encode(rec)

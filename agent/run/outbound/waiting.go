@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
@@ -114,6 +115,7 @@ func beginWait(tx storage.Tx, st *state.State, f *run.Forwarding, body []byte, a
 	if w.Deadline != nil {
 		f.ExecutorDeadlineMS = w.Deadline.UnixMilli()
 		if f.Given&(run.GivenWait|run.GivenTimeout) == 0 { // or it would outlive a lost executor by 30 days; see MaxWaitMS
+			st.MaxWaitMS = max(st.MaxWaitMS, agent.MaxWaitMS) // this wait may be allowed to take longer than the last one
 			st.LimitWait(tx.Now().UnixMilli() + f.ExecutorDeadlineMS - at.UnixMilli())
 		}
 	}

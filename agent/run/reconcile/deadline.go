@@ -83,6 +83,12 @@ func overdue(tx storage.Tx, e leader.Entry, eventID string, a service.Grace) err
 // checkRun does what is due for a run, and leaves it in the deadline index if more will be.
 func checkRun(tx storage.Tx, st *state.State, eventID string, a service.Grace) error {
 	now := tx.Now().UnixMilli()
+	if !st.Status.Final() {
+		if err := st.FollowPersonWait(tx); err != nil { // a run below it may have begun or ceased to wait
+			return err
+		}
+	}
+
 	due := st.WatchMS <= now
 	if due {
 		st.SetCheckTime(tx, 0)

@@ -197,6 +197,10 @@ func (a *CreateArgs) inherit(parent *state.State, nowMS int64) {
 	if a.Forwarding == nil || a.Forwarding.MayWait() {
 		a.Given |= run.GivenWait
 		a.Options.MaxWaitMS = max(parent.MaxWaitMS-parent.WaitedMS, 0)
+		a.PersonWaitMS = parent.PersonWaitMS
+	}
+	if a.Forwarding != nil && a.Forwarding.MayWait() { // the executor knows only max_wait_ms
+		a.Options.MaxWaitMS += parent.PersonWaitMS
 	}
 	if a.Forwarding != nil {
 		a.Forwarding.Given = a.Given

@@ -133,6 +133,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	if meta.EventKey != "" {
 		args.setEventKey(meta.EventKey)
 		args.RetryOf = meta.RetryOf
+		args.Succeeds = meta.Succeeds
 		args.EventMayRetry = meta.EventMayRetry
 	}
 	if k := meta.Chat; k != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
@@ -69,12 +70,16 @@ type CreateArgs struct {
 	ReplayOf  string       `json:"replay_of,omitempty"`
 	// ResumeOf is Meta.ResumeOf.
 	ResumeOf string `json:"resume_of,omitempty"`
-	// RetryOf is Meta.RetryOf.
-	RetryOf string `json:"retry_of,omitempty"`
+	// RetryOf and Succeeds are those of Meta.
+	RetryOf  string `json:"retry_of,omitempty"`
+	Succeeds string `json:"succeeds,omitempty"`
 	// Retries and EventMayRetry are those of Meta. InputHash selects the run's inputIndex.
 	Retries       string `json:"retries,omitempty"`
 	EventMayRetry bool   `json:"event_may_retry,omitempty"`
 	InputHash     string `json:"input_hash,omitempty"`
+
+	// PersonWaitMS is the run's state.State.PersonWaitMS. It is set by Admit, or inherited.
+	PersonWaitMS int64 `json:"-"`
 
 	source  *state.State // of a resumed run, set by Admit
 	carried *agent.Agent // set by Admit if the run keeps its definition
@@ -160,6 +165,7 @@ func (a *CreateArgs) NewState(tx storage.Tx, tenant *tenancy.Tenant, o *run.RunO
 		CreatedMS: tx.Now().UnixMilli(), Weight: weight(tenant.PlanTier),
 	}
 	st.SetOptions(o)
+	st.PersonWaitMS = a.PersonWaitMS
 	if a.Forwarding != nil {
 		st.MaxWaitMS = a.Forwarding.MaxWaitMS(o)
 	}
@@ -232,7 +238,7 @@ func (a *CreateArgs) start(tx storage.Tx, st *state.State, peer Peer) error {
 
 // findByKey returns the id of the run that was created with the same idempotency key, or "" if there is none. The key's record
 // consists of the request's hash followed by the run's id, and lives as long as the run.
-// The failed run that a retries doesn't count.
+// The failed run that a retries doesn't count, and neither does the run that a succeeds.
 func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 	if a.Key == "" {
 		return "", nil
@@ -246,6 +252,9 @@ func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 	}
 
 	runID = string(raw[len(a.Hash):])
+	if runID == a.Succeeds {
+		return "", nil
+	}
 	if runID != a.RetryOf {
 		return runID, nil
 	}
@@ -279,6 +288,11 @@ func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (_ run.RunOptions, err
 	}
 	if err := regional(r, a.PolicyContext.Region, a.Region); err != nil {
 		return run.RunOptions{}, err
+	}
+
+	waitIsSet := a.Given&(run.GivenTimeout|run.GivenWait) != 0 || defaults.MaxWaitMS != nil
+	if !waitIsSet && feature.SafeDefaults.Require(r) == nil {
+		a.PersonWaitMS = run.DefaultPersonWait.Milliseconds()
 	}
 	return a.Given.Complete(a.Options, defaults), nil
 }

@@ -203,7 +203,7 @@ func reserveCharge(tx storage.Tx, st *state.State, charge *Charge) error {
 		return err
 	}
 	r, err := st.ReservePrice(tx, quota.Reservation{
-		ID: charge.ReservationID, CostNUSD: charge.CostNUSD, Expires: state.TimeOf(st.HardDeadline()).Add(ReservationGrace),
+		ID: charge.ReservationID, CostNUSD: charge.CostNUSD, Expires: state.TimeOf(st.LatestDeadline()).Add(ReservationGrace),
 		Model: "a2a/" + charge.ToolID,
 	})
 	if err != nil {

@@ -121,6 +121,9 @@ func (s sender) sign(header http.Header, body string) {
 		webhook.Sign(header, []byte(s.key), fmt.Sprintf("msg_%x", sha256.Sum256([]byte(body))), time.Now(), []byte(body))
 	default:
 		header.Set("Authorization", "Bearer "+s.key)
+		if !s.retryFailed { // or a late repetition would be a new event
+			header.Set("Idempotency-Key", fmt.Sprintf("%x", sha256.Sum256([]byte(body))))
+		}
 	}
 }
 

@@ -343,8 +343,12 @@ func (st *State) ResolveCall(tx storage.Tx, c *CallRecord, o run.Resolution, eve
 	if err := st.Append(tx, &d); err != nil || st.Phase() != AwaitingCalls {
 		return err
 	}
-	if open, err := st.OpenCalls(tx); err != nil || len(open) > 0 && !continues {
+	open, err := st.OpenCalls(tx)
+	if err != nil {
 		return err
+	}
+	if len(open) > 0 && !continues {
+		return st.FollowPersonWait(tx)
 	}
 	return st.Wake(tx)
 }

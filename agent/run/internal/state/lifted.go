@@ -98,7 +98,12 @@ func (st *State) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, &w); err != nil {
 		return nil, fault.Invalid("events", "The payload of the run.waiting event is malformed.").Because(err)
 	}
+
 	w.Deadline = new(TimeOf(st.HardDeadline()))
+	if slices.ContainsFunc(w.Calls, mayNeedPerson) { // the origin must not give up before this node does
+		w.Deadline = new(TimeOf(st.LatestDeadline()))
+	}
+
 	in, err := ReadInbound(tx, st.Keys)
 	if err != nil {
 		return nil, err
@@ -130,6 +135,11 @@ func (st *State) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 		}
 	}
 	return payload.Encode(&w)
+}
+
+// mayNeedPerson reports whether a call waits for a person, or for a run that may come to do so.
+func mayNeedPerson(c payload.WaitingCall) bool {
+	return c.Needs != string(run.NeedsTimer) && c.Needs != string(run.NeedsResult)
 }
 
 // CallsChanged schedules LiftCalls for the peer's run above st, if there is one. The leader's task

@@ -36,6 +36,7 @@ type wait struct {
 	MaxWaitMS, WaitedMS int64
 	// HasWaited is set once the run was parked. Release 7bed3b09 drops it when it writes the state.
 	HasWaited bool
+	personWait
 }
 
 // Phase returns what the run waits for.
@@ -119,6 +120,7 @@ func (st *State) Deadline(now time.Time) time.Time {
 
 // Wake lets a parked run continue: it is queued or leased like a new one, or waits for a slot.
 func (st *State) Wake(tx storage.Tx) error {
+	st.setPersonWait(tx, false)
 	st.Resume(st.CurrentWaitMS(tx.Now()))
 	admitted, err := st.acquireSlot(tx)
 	switch {
@@ -139,6 +141,10 @@ func (st *State) Wake(tx storage.Tx) error {
 // ScheduleCheck puts the run into the deadline index at the next time at which it needs the leader:
 // the end of its wait, of one of its calls, or of the run.
 func (st *State) ScheduleCheck(tx storage.Tx) error {
+	if _, err := st.updatePersonWait(tx); err != nil {
+		return err
+	}
+
 	next := st.EndMS()
 	switch st.Phase() {
 	case AwaitingTurn: // its time begins with its turn

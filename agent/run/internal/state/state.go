@@ -111,7 +111,8 @@ func (st *State) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote.flags))
-	hasRetries := st.retries != (retries{})
+	hasPersonWait := st.personWait != (personWait{})
+	hasRetries := st.retries != (retries{}) || hasPersonWait
 	resumes := st.resumption != (resumption{}) || st.Moves.Any() || hasRetries
 	varies := st.variant != (variant{}) || resumes
 	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
@@ -148,6 +149,9 @@ func (st *State) encode() []byte {
 	if hasRetries {
 		b = field.Bool(field.String(b, st.RetriedBy), st.InputIndexed)
 	}
+	if hasPersonWait {
+		b = field.Int(field.Int(b, st.PersonWaitMS), st.personSinceMS)
+	}
 	return b
 }
 
@@ -180,6 +184,7 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	st.resumption = resumption{in.String(), in.String()}
 	st.Moves = run.ReadMoves(&in)
 	st.retries = retries{RetriedBy: in.String(), InputIndexed: in.Bool()}
+	st.personWait = personWait{PersonWaitMS: in.Int(), personSinceMS: in.Int()}
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, ErrDamaged("state", k, err)
 	}

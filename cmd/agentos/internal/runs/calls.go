@@ -181,7 +181,6 @@ func need(c client.WaitingCall) string {
 // callsNeeded says what the calls need that a run waits for, and which commands give it to them.
 func callsNeeded(r *client.Run) string {
 	needs := make([]string, 0, len(r.Waiting.Calls))
-	warned := false
 	for _, c := range r.Waiting.Calls {
 		text := need(c) + " for " + cli.Escape(toolName(c.ToolID))
 		switch {
@@ -192,10 +191,6 @@ func callsNeeded(r *client.Run) string {
 			text += ", for as long as " + cli.Escape(r.Placement.Organization) + " allows"
 		default:
 			text += ", until " + cli.Cell(latestEnd(r))
-			if r.Options.MaxWaitMS == 0 && !latestEnd(r).After(r.Deadline) && !warned {
-				text += ", when the run times out (--max-wait lets a run wait longer)"
-				warned = true
-			}
 		}
 		needs = append(needs, text+howToResolve(r.ID, c))
 	}

@@ -19,17 +19,18 @@ import (
 // runFlags are the flags of runs create.
 type runFlags struct {
 	inputFlags
-	limits                     limitFlags
-	agent, key, priority       string
-	conversation, ifBusy       string
-	session, user              string
-	class, region              string
-	labels, allow, deny, ask   []string
-	timeout, maxWait, patience time.Duration
-	maxSteps, parallel         int
-	maxHops                    optionalInt
-	schema, definition         string
-	watch, dryRun              bool
+	limits                   limitFlags
+	agent, key, priority     string
+	conversation, ifBusy     string
+	session, user            string
+	class, region            string
+	labels, allow, deny, ask []string
+	timeout, patience        time.Duration
+	maxWait                  optionalWait
+	maxSteps, parallel       int
+	maxHops                  optionalInt
+	schema, definition       string
+	watch, dryRun            bool
 }
 
 func runsCreateCommand(a *cli.App) *cobra.Command {
@@ -100,7 +101,7 @@ func (f *runFlags) addOptions(cmd *cobra.Command) {
 	flags.StringVar(&f.key, "idempotency-key", "", "requests with the same key create one run")
 	flags.StringVar(&f.priority, "priority", "", "low, normal or high")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long the run may take")
-	flags.DurationVar(&f.maxWait, "max-wait", 0, "how much longer it may take while it waits for approvals and answers, at most 720h")
+	flags.Var(&f.maxWait, "max-wait", "how much longer it may take while it waits, at most 720h; by default 24h for people, unless --timeout is set")
 	flags.IntVar(&f.maxSteps, "max-steps", 0, "how many steps it may take")
 	f.limits.add(flags)
 }
@@ -119,9 +120,10 @@ func (f *runFlags) checkOptions(cmd *cobra.Command) error {
 func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 	var req client.RunCreate
 	var err error
-	if f.priority != "" || f.timeout != 0 || f.maxWait != 0 || f.maxSteps != 0 || f.parallel != 0 {
+	if f.priority != "" || f.timeout != 0 || f.maxWait.ms != 0 || f.maxSteps != 0 || f.parallel != 0 {
 		req.Options = &client.RunOptions{
-			Priority: f.priority, TimeoutMS: f.timeout.Milliseconds(), MaxWaitMS: f.maxWait.Milliseconds(), MaxSteps: f.maxSteps, MaxParallelCalls: f.parallel,
+			Priority: f.priority, TimeoutMS: f.timeout.Milliseconds(), MaxWaitMS: f.maxWait.ms, MaxSteps: f.maxSteps,
+			MaxParallelCalls: f.parallel,
 		}
 	}
 	if f.maxHops.value != nil {

@@ -1,9 +1,11 @@
 package runs
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -89,3 +91,25 @@ func labelFlags(pairs []string) (map[string]string, error) {
 	}
 	return labels, nil
 }
+
+// optionalWait is the value of --max-wait. The client omits a wait of 0, which would select the node's
+// default, so 0 becomes the shortest wait that can be sent.
+type optionalWait struct{ ms int64 }
+
+// String implements pflag.Value.
+func (o *optionalWait) String() string {
+	if o.ms == 0 {
+		return ""
+	}
+	return (time.Duration(o.ms) * time.Millisecond).String()
+}
+
+// Set implements pflag.Value.
+func (o *optionalWait) Set(text string) error {
+	wait, err := time.ParseDuration(text)
+	o.ms = cmp.Or(wait.Milliseconds(), 1)
+	return err
+}
+
+// Type implements pflag.Value.
+func (*optionalWait) Type() string { return "duration" }

@@ -7,4 +7,3 @@ agent:
   tool_ids: [tool.order, tool.refund, tool.kv.put, tool.kv.get]
   memory_owner: user
   pin_runs: true
-  run_defaults: {max_wait_ms: 86400000}

@@ -31,7 +31,7 @@ func RunLimits() form.Fields {
 		limit("timeout_ms", "Timeout (seconds)", "180", 1000),
 		limit("max_cost_usd", "Maximum cost (USD)", "no limit", 1),
 		limit("max_tokens", "Maximum tokens", "no limit", 1),
-		limit("max_wait_ms", "Extra time to wait for approvals and answers (minutes)", "0", 60_000),
+		limit("max_wait_ms", "Extra time to wait for approvals and answers (minutes)", "1440", 60_000),
 	}
 }
 
