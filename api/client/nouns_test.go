@@ -66,6 +66,7 @@ func schemaNames() map[string]string {
 		"Replay":             "RunReplay.replay",
 		"RequestAcceptance":  "PeeringRequestAccept",
 		"Resolve":            "CallResolve.resolve",
+		"RouteDefinition":    "Route",
 		"RouteExplanation":   "ExplainAnswer",
 		"RouteStats":         "RouteStatsAnswer.route_stats",
 		"RunMessages":        "RunContextAnswer.context",

@@ -28,11 +28,11 @@ func TestToolsAdd_again(t *testing.T) {
 		{approved, "--queue q --timeout 5s", "always", true, `"timeout_ms":5000`, ""},
 		{approved, "--queue q --separate-approver=false", "always", false, "queue", ""},
 		{approved, "--queue q --approval never", "never", false, "queue", ""},
-		{approved, "--agent agt_a", "always", true, "agt_a", ""},
+		{approved, "--agent agt_a --files", "always", true, "agt_a", ""},
 		{perTool, "--queue q", "", true, `"tools":{"refund":{"approval":"always"}}`, ""},
 		{perTool, "--queue q --approval never", "never", true, "refund", ""},
-		{perTool, "--agent agt_a", "", false, "", "specify --approval always or"},
-		{agent, "--agent agt_b", "always", false, "agt_b", "organization, --no-files"},
+		{perTool, "--agent agt_a --files", "", false, "", "specify --approval always or"},
+		{agent, "--agent agt_b --no-files", "always", false, "agt_b", "organization"},
 	} {
 		var put struct{ Tool client.Tool }
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

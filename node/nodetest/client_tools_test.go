@@ -74,9 +74,9 @@ func TestRoute_NoClientTools(t *testing.T) {
 		fallback: traderAt(t, initech, "initech", tenant),
 	}
 	b.seller.put(t, "agt_shop", "")
-	b.seller.sell(t, b.trader, "agt_shop", `"terms":{"per_run_usd":0.02}`, client.OfferUse{})
+	b.seller.sell(t, b.trader, "agt_shop", `"terms":{"per_run_usd":0.02}`, client.OfferUse{ClientTools: true})
 	if !b.callsClientTool(t, "agt_shop") {
-		t.Fatal("without the option: got no call of the client's tool, want one")
+		t.Fatal("with --client-tools: got no call of the client's tool, want one")
 	}
 
 	result(b.UseOffer(t.Context(), "globex", "agt_shop", client.OfferUse{NoClientTools: true}))(t)

@@ -95,8 +95,9 @@ func (o *ordering) putBackend(t *testing.T, name string) {
 func (o *ordering) putRoute(t *testing.T, ruleset string) uint64 {
 	route := client.Route{
 		Match: client.RouteMatch{AgentID: summarizer}, Targets: []client.RouteTarget{{Organization: "globex"}}, Redact: ruleset,
+		Explicit: client.RouteFields{Redact: true},
 	}
-	return o.change(t, "PUT", "/v1/federation/routes/rte_globex", `{"route":%s}`, jsonOf(t, route))
+	return o.change(t, "PUT", "/v1/federation/routes/rte_globex", `{"route":%s}`, jsonOf(t, route.Definition()))
 }
 
 func (o *ordering) putRuleset(t *testing.T, members string) {

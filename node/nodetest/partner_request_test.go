@@ -65,7 +65,7 @@ func (r *resale) chat(t *testing.T, agentID, members string) *model.ChatRequest 
 
 func (r *resale) renamesCalls(t *testing.T) {
 	r.seller.put(t, "agt_history", recordedModel+`,"tool_ids":["tool.echo"]`)
-	r.seller.sell(t, r.buyer, "agt_history", `"terms":{}`, client.OfferUse{})
+	r.seller.sell(t, r.buyer, "agt_history", `"terms":{}`, client.OfferUse{ClientTools: true})
 	sent := r.chat(t, "agt_history", `"messages":[{"role":"user","content":"hi"},{"role":"assistant","tool_calls":[
 		{"id":"a","type":"function","function":{"name":"Echo","arguments":"{}"}},
 		{"id":"b","type":"function","function":{"name":"mine","arguments":"{}"}}]},

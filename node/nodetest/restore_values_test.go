@@ -57,7 +57,7 @@ func (b restoringBuyer) buy(t *testing.T, agentID, members string) {
 	// The built-in model writes "w1 w2" by itself, so it can guess that value.
 	ruleset := `{"redact":["email","phone"],"custom":[{"name":"code","pattern":"w1 w2"}]}`
 	result(b.PutRuleset(t.Context(), "pol_codes", decoded[client.Ruleset](t, ruleset)))(t)
-	result(b.UseOffer(t.Context(), "globex", agentID, client.OfferUse{PolicyID: "pol_codes", RestoreValues: true}))(t)
+	result(b.UseOffer(t.Context(), "globex", agentID, client.OfferUse{PolicyID: "pol_codes", ClientTools: true}))(t)
 }
 
 // checkSeller checks that the seller's runs and journals have no value, and that their receipts agree.
@@ -254,7 +254,7 @@ func (b restoringBuyer) withoutOption(t *testing.T) {
 
 	b.seller.put(t, "agt_marks", "")
 	result(0, b.seller.offer(t, b.trader, "agt_marks", `"terms":{"per_run_usd":0.01}`))(t)
-	result(admin.UseOffer(t.Context(), "globex", "agt_marks", client.OfferUse{PolicyID: "pol_reversible"}))(t)
+	result(admin.UseOffer(t.Context(), "globex", "agt_marks", client.OfferUse{PolicyID: "pol_reversible", NoRestoreValues: true}))(t)
 	if !warns() {
 		t.Errorf("got the warnings %q, want that nothing is restored", answer.Warnings())
 	}
@@ -270,11 +270,6 @@ func (b restoringBuyer) withoutOption(t *testing.T) {
 	_, err := admin.UseOffer(t.Context(), "globex", "agt_marks", client.OfferUse{RestoreValues: true, NoRedact: true})
 	if !fault.Is(err, fault.InvalidRequest) {
 		t.Errorf("with no_redact: got %v, want invalid_request", err)
-	}
-
-	result(admin.UseOffer(t.Context(), "globex", "agt_marks", client.OfferUse{NoRedact: true}))(t)
-	if got := strings.Join(answer.Warnings(), " "); !strings.Contains(got, "restore_values but no ruleset") {
-		t.Errorf("got the warnings %q, want that nothing is redacted", got)
 	}
 }
 
@@ -361,7 +356,7 @@ func (b restoringBuyer) mixedTurns(t *testing.T) {
 
 	b.seller.put(t, "agt_marks", "")
 	result(0, b.seller.offer(t, b.trader, "agt_marks", `"terms":{"per_run_usd":0.01}`))(t)
-	result(b.UseOffer(t.Context(), "globex", "agt_marks", client.OfferUse{}))(t)
+	result(b.UseOffer(t.Context(), "globex", "agt_marks", client.OfferUse{NoRestoreValues: true}))(t)
 	ask("agt_marks", "/say thanks")
 }
 
@@ -370,7 +365,7 @@ func (b restoringBuyer) switchedOn(t *testing.T) {
 	const agentID, conversationID, guess = "agt_switched", "cnv_switched", "w1 w2 w3"
 	b.seller.put(t, agentID, "")
 	result(0, b.seller.offer(t, b.trader, agentID, `"terms":{"per_run_usd":0.01}`))(t)
-	result(b.UseOffer(t.Context(), "globex", agentID, client.OfferUse{PolicyID: "pol_codes"}))(t)
+	result(b.UseOffer(t.Context(), "globex", agentID, client.OfferUse{PolicyID: "pol_codes", NoRestoreValues: true}))(t)
 	b.turn(t, agentID, conversationID, "The code is w1 w2.\n/tokens 3", guess)
 
 	result(b.UseOffer(t.Context(), "globex", agentID, client.OfferUse{RestoreValues: true}))(t)

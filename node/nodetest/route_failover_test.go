@@ -38,10 +38,10 @@ func TestRoute_InheritedClass(t *testing.T) {
 		"the strictest": {
 			targets{limited("a", "confidential"), limited("b", "public"), {Local: true}}, targets{limited("a", "")}, "public",
 		},
-		"in place of another": {targets{limited("a", "internal")}, nil, "internal"},
-		"one has no limit":    {targets{limited("a", "internal"), limited("b", "")}, targets{limited("a", "")}, ""},
-		"the put names one":   {targets{limited("a", "internal")}, targets{limited("a", "internal")}, ""},
-		"only local":          {targets{{Local: true}}, nil, ""},
+		"in place of another": {targets{limited("a", "public")}, nil, "public"},
+		"higher limits":       {targets{limited("a", "confidential"), limited("b", "restricted")}, targets{limited("a", "")}, "internal"},
+		"the put names one":   {targets{limited("a", "public")}, targets{limited("a", "public")}, "public"},
+		"only local":          {targets{{Local: true}}, nil, "internal"},
 	} {
 		deleteRoute()
 		put(c.stored...)
@@ -52,11 +52,11 @@ func TestRoute_InheritedClass(t *testing.T) {
 	}
 
 	deleteRoute()
-	put(limited("initech", "internal"))
+	put(limited("initech", "public"))
 	var answer client.Answer
 	used := result(m.buyer.With(client.Call{Answer: &answer}).UseOffer(ctx, "globex", "agt_sold", client.OfferUse{Also: true}))(t)
-	if got := used.Route.MaxClassFor("globex"); got != "internal" || !strings.Contains(string(answer.Body), "to restricted") {
-		t.Errorf("an added seller: got %s, want the limit internal, and how to lift it", answer.Body)
+	if got := used.Route.MaxClassFor("globex"); got != "public" || !strings.Contains(string(answer.Body), "to restricted") {
+		t.Errorf("an added seller: got %s, want the limit public, and how to lift it", answer.Body)
 	}
 
 	if _, err := m.buyer.CreateRun(ctx, "agt_sold", classed("confidential", "secret")); !fault.Is(err, fault.UnsupportedCapability) {

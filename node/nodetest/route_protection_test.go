@@ -50,12 +50,15 @@ func TestRoute_ReportsRedaction(t *testing.T) {
 	// Another route takes some of the offer's runs.
 	canary := decoded[client.Route](t, `{"match":{"labels":{"team":"red"}},"targets":[{"organization":"globex"}]}`)
 	result(admin.PutRoute(ctx, "rte_canary", canary))(t)
+	labelled := input(address)
+	labelled.Context = &client.RunContext{Labels: canary.Match.Labels}
+	wantRedaction(m.order(t, "agt_sold", labelled), "pol_default")
+
+	canary.Explicit.Redact = true
+	result(admin.PutRoute(ctx, "rte_canary", canary))(t)
 	wantWarning("Route rte_globex_agt_sold loses the runs with agent=agt_sold, label team=red to route rte_canary")
 	result(admin.UseOffer(ctx, "globex", "agt_sold", client.OfferUse{}))(t)
 	wantWarning("Route rte_canary sends them to globex unredacted.")
-
-	labelled := input(address)
-	labelled.Context = &client.RunContext{Labels: canary.Match.Labels}
 	wantRedaction(m.order(t, "agt_sold", labelled), "")
 
 	// The route names a ruleset that changes nothing on the way out.
@@ -77,7 +80,6 @@ func TestRoute_ReportsRedaction(t *testing.T) {
 	}
 	tool := decoded[client.Tool](t, `{"kind":"agent","config":{"agent_id":"agt_sold","organization":"globex"}}`)
 	result(admin.PutTool(ctx, "tool.sold", tool))(t)
-	wantWarning("Calls that match no route go to globex unredacted")
 
 	parent := client.Agent{Name: "Parent", ToolIDs: []string{"tool.sold"}, PolicyID: "pol_reversible"}
 	result(admin.PutAgent(ctx, "agt_parent", parent))(t)
@@ -88,5 +90,5 @@ func TestRoute_ReportsRedaction(t *testing.T) {
 	if got := result(m.buyer.GetRun(ctx, child.ID))(t); got.ParentRunID == "" {
 		t.Fatalf("got %+v as the seller's latest run, want the child", got)
 	}
-	wantRedaction(child.ID, "")
+	wantRedaction(child.ID, "pol_default")
 }

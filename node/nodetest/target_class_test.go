@@ -139,7 +139,7 @@ func (c classes) byFallback(t *testing.T, class string) {
 	agentID := "agt_" + class
 	c.trusted.put(t, agentID, "")
 	c.limited.put(t, agentID, "")
-	c.trusted.sell(t, c.buyer, agentID, `"terms":{}`, client.OfferUse{})
+	c.trusted.sell(t, c.buyer, agentID, `"terms":{}`, client.OfferUse{MaxDataClassification: "restricted"})
 	c.limited.sell(t, c.buyer, agentID, `"terms":{}`, client.OfferUse{Also: true, MaxDataClassification: "internal"})
 	route := result(c.buyer.GetRoute(t.Context(), "rte_initech_"+agentID))(t)
 	route.Targets[1].Weight = new(0)

@@ -23,7 +23,7 @@ const (
 
 var valuePlaceholder = regexp.MustCompile(`\[(EMAIL|PHONE)_[a-z]{12}\]`)
 
-// translation is a market whose buyer has accepted the offer of translator with --restore-values.
+// translation is a market whose buyer has accepted the offer of translator.
 type translation struct {
 	*market
 	hooked chan string // the bodies that the buyer's webhook gets
@@ -42,8 +42,7 @@ func newTranslation(t *testing.T, sellerBinary string, buyerNodes int, offerFlag
 	tr.add(t, true, append([]string{translator, "--per-run", "0.02"}, offerFlags...)...)
 
 	mentions(t, squeezed(tr.offers(t, true, "use", "globex/"+translator)),
-		"removes e-mail and IP addresses", "not detected names, postal addresses, dates of birth", "values not restored")
-	mentions(t, squeezed(tr.offers(t, true, "use", "globex/"+translator, "--restore-values")), "values restored")
+		"removes e-mail and IP addresses", "not detected names, postal addresses, dates of birth", "values restored")
 
 	if buyerNodes == 1 { // only the first node may reach the receiver
 		tr.buyer.Want(t, 201, "PUT", "/v1/webhooks/whk_done",

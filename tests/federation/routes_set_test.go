@@ -166,6 +166,7 @@ func checkEachFlag(t *testing.T, r *editedRoute, fromOffers bool) {
 		"--ruleset pol_reversible": "redact targets.0.redact",
 		"--require-receipts=false": "require_receipts",
 		"--no-client-tools=false":  "no_client_tools",
+		"--client-tools":           "no_client_tools",
 		"--restore-values=false":   "restore_values",
 		"--adopt-timeout=false":    "adopt_timeout",
 		"--lost-after 1m":          "lost_after_ms",
@@ -248,19 +249,19 @@ func checkRestoring(t *testing.T, r *editedRoute) {
 
 // checkTargetEdits adds targets and a ruleset to a route with a member of the own cluster.
 func checkTargetEdits(t *testing.T, m *market) {
-	r := &editedRoute{m.buyer, "rte_r", `{"match":{"agent_id":"agt_tri"},"max_hold_ms":10000,
-		"targets":[{"stack_id":"stk_acme_1"},{"organization":"hooli","max_data_classification":"internal"}]}`}
+	r := &editedRoute{m.buyer, "rte_r", `{"match":{"agent_id":"agt_tri"},"max_hold_ms":10000,"on_failure":"none",
+		"targets":[{"stack_id":"stk_acme_1"},{"organization":"hooli"}]}`}
 	const newPeer = "targets.2.max_data_classification targets.2.organization targets.2.weight"
 
 	for _, c := range []struct{ verb, flags, changed, says string }{
-		{"put", "--ruleset pol_default", "redact", "redacted by pol_default"},
+		{"put", "--ruleset pol_reversible", "redact", "redacted by pol_reversible"},
 		{"put", "--ruleset=", "", "agentos routes set rte_r --ruleset"},
 		{"put", "--weight local=0", "targets.2.local targets.2.weight", "local (0)"},
 		{"put", "--weight globex=0", "", "agentos routes set rte_r --weight globex=0"},
-		{"put", "--agent agt_tri --max-hold 10s --to node:stk_acme_1 --to hooli --to globex", newPeer, "up to the class internal"},
+		{"put", "--agent agt_tri --max-hold 10s --to node:stk_acme_1 --to hooli --to globex", newPeer, "max class internal"},
 		{"set", "--weight globex=0", newPeer, "max class for globex internal"},
 		{"set", "--weight globx=0", "", "must be local, a known peer or one of the targets"},
-		{"set", "--on-failure avoid", "on_failure sticky", "session (was principal)"},
+		{"set", "--on-failure avoid", "on_failure", "avoid the target (was none)"},
 		{"set", "--max-hold 10s", "", "changed nothing"},
 	} {
 		r.reset(t)
@@ -271,12 +272,5 @@ func checkTargetEdits(t *testing.T, m *market) {
 
 		mentions(t, squeezed(output), c.says)
 		lacks(t, output, "to restore")
-	}
-
-	r.changes(t, "set", "--to local")
-	output, got := r.changes(t, "set", "--to globex")
-	mentions(t, output, "nothing was changed", "--ruleset", "--max-class")
-	if got != "" {
-		t.Errorf("a first peer: got changes of %q, want none", got)
 	}
 }

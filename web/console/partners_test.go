@@ -60,11 +60,11 @@ func TestCatalog_Use(t *testing.T) {
 	}
 }
 
-// The form proposes the class internal, unless the route has a limit, which it then can't drop.
+// The form proposes the class internal, or the route's own limit.
 func TestCatalog_MaxClass(t *testing.T) {
 	const used = `,"route_id":"rte_x"`
 	for name, c := range map[string]struct{ route, limit, want string }{
-		"new": {"", "", "internal"}, "without a limit": {used, "", "internal"}, "with a limit": {used, "public", "public"},
+		"new": {"", "", "internal"}, "without a limit": {used, "restricted", "restricted"}, "with a limit": {used, "public", "public"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			target := `{"organization":"globex","max_data_classification":"` + c.limit + `"}`
@@ -77,9 +77,6 @@ func TestCatalog_MaxClass(t *testing.T) {
 			address := base + "/catalog/globex/agt_x"
 			page := b.page(address)
 			contains(t, page, `name="max_class"`, `value="`+c.want+`" selected`)
-			if got, want := strings.Contains(page, "no limit"), c.limit == ""; got != want {
-				t.Errorf("the choice of no limit: got %v, want %v", got, want)
-			}
 			shown := html.UnescapeString(regexp.MustCompile(`name="shown" value="([^"]+)"`).FindStringSubmatch(page)[1])
 			b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}, "max_class": {c.want}})
 			if want := `"max_data_classification":"` + c.want + `"`; len(api.asked) != 1 || !strings.Contains(api.asked[0], want) {
@@ -93,9 +90,9 @@ func TestCatalog_MaxClass(t *testing.T) {
 func TestCatalog_NoClientTools(t *testing.T) {
 	const used = `,"route_id":"rte_x"`
 	for name, c := range map[string]struct{ entry, route, want string }{
-		"new":      {"", "", `name="no_client_tools" checked>`},
-		"sent":     {used, "", `name="no_client_tools">`},
-		"withheld": {used, `"no_client_tools":true`, "To change this, edit the route."},
+		"new":      {"", "", `name="client_tools">`},
+		"sent":     {used, "", `name="client_tools" checked>`},
+		"withheld": {used, `"no_client_tools":true`, `name="client_tools">`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			api := of(map[string]string{
@@ -110,7 +107,7 @@ func TestCatalog_NoClientTools(t *testing.T) {
 			contains(t, page, c.want)
 
 			shown := html.UnescapeString(regexp.MustCompile(`name="shown" value="([^"]+)"`).FindStringSubmatch(page)[1])
-			b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}, "no_client_tools": {"on"}})
+			b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}})
 			if want := `"no_client_tools":true`; len(api.asked) != 1 || !strings.Contains(api.asked[0], want) {
 				t.Errorf("got the requests %q, want one with %s", api.asked, want)
 			}
@@ -118,7 +115,7 @@ func TestCatalog_NoClientTools(t *testing.T) {
 	}
 }
 
-// The form says what redaction misses, and one box restores the values.
+// The form says what redaction misses, and restores the values by default.
 func TestCatalog_RestoreValues(t *testing.T) {
 	api := of(map[string]string{
 		"GET " + entryPath:           `{"entry":` + entry(details) + `}`,
@@ -128,11 +125,11 @@ func TestCatalog_RestoreValues(t *testing.T) {
 	b, base := signedIn(t, api)
 	address := base + "/catalog/globex/agt_x"
 	page := b.page(address)
-	contains(t, page, `name="restore_values">`)
+	contains(t, page, `name="keep_marks">`)
 	contains(t, page, "Names, postal addresses and dates of birth pass")
 
 	shown := html.UnescapeString(regexp.MustCompile(`name="shown" value="([^"]+)"`).FindStringSubmatch(page)[1])
-	b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}, "restore_values": {"on"}})
+	b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}})
 	if want := `"restore_values":true`; len(api.asked) != 1 || !strings.Contains(api.asked[0], want) {
 		t.Errorf("got the requests %q, want one with %s", api.asked, want)
 	}

@@ -67,10 +67,10 @@ func sellTools(d *draw, tools []soldTool) step {
 				KeepGrant: true, Terms: terms,
 			})
 			w.must(err)
-			_, err = buyer.admin.PutRoute(w.ctx(), "rte_"+t.name, client.Route{
+			_, err = buyer.admin.PutRoute(w.ctx(), "rte_"+t.name, withoutDefaults(client.Route{
 				Match:   client.RouteMatch{AgentID: t.agentID()},
 				Targets: []client.RouteTarget{{Organization: seller.name, Terms: terms}},
-			})
+			}))
 			w.must(err)
 		}
 		granted := stateOf[grants](w)[seller.index]

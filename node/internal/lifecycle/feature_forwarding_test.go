@@ -73,10 +73,10 @@ func (w *world) pair(granted []*client.Grant, lostAfterMS int64) {
 
 		w.grant(executor.index, granted[executor.index])
 		for _, host := range w.orgs[executor.index:] {
-			_, err = origin.admin.PutRoute(w.ctx(), "rte_"+host.name, client.Route{
+			_, err = origin.admin.PutRoute(w.ctx(), "rte_"+host.name, withoutDefaults(client.Route{
 				Match:   client.RouteMatch{AgentID: agentOf(host.index)},
 				Targets: []client.RouteTarget{{Organization: executor.name}}, LostAfterMS: lostAfterMS,
-			})
+			}))
 			w.must(err)
 		}
 	}
@@ -163,4 +163,12 @@ func checkGrantLimit(w *world, r *modelRun, e *journalEvent) {
 	}) && len(working) > 1 {
 		w.violate("a grant limits all that works under it", "%v work at once", working)
 	}
+}
+
+// withoutDefaults turns off what a new route gets by default. Features turn each on, with its checks, so
+// that the cases cover routes with and without it.
+func withoutDefaults(route client.Route) client.Route {
+	route.Explicit = client.RouteFields{Redact: true, NoClientTools: true, AdoptTimeout: true, RestoreValues: true}
+	route.Targets[0].MaxDataClassification = "restricted"
+	return route
 }
