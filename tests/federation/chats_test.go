@@ -41,6 +41,8 @@ func chatsWithReleased(t *testing.T, c *couple) {
 	if a.Str("choices.0.message.content") != "echo: hello" || a.Header.Get("X-AgentOS-Ignored-Fields") != "temperature" {
 		t.Errorf("a plain chat gets %v %s", a.Header, a.Body)
 	}
+
+	c.lead(t, map[string]any{"no_client_tools": false})
 	for where, members := range clientParts("text") {
 		if a := chat(t, c, members); a.Code() != "unsupported_capability" || !bytes.Contains(a.Body, []byte("chat_input")) {
 			t.Errorf("%s: want a refusal that names chat_input: %s", where, a.Body)

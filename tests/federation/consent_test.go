@@ -107,7 +107,7 @@ func keepsAgentsTools(t *testing.T, p *providers) {
 		p.sellers["globex"].Want(t, 201, "PUT", "/v1/tools/"+toolID, harness.JSON(`{"tool":{"kind":"http","config":{"url":%q}}}`, p.hook))
 	}
 	p.sell(t, "globex", agentID, `"tool_ids":["tool.book","tool.echo"]`, dime)
-	p.use(t, "globex", agentID, "")
+	p.use(t, "globex", agentID, `"no_client_tools":false`)
 	for _, choice := range []string{`"auto"`, `"required"`, `{"type":"function","function":{"name":"book"}}`} {
 		a := p.buyer.Want(t, 200, "POST", "/v1/chat/completions", harness.JSON(`{"model":"agent/%s","tool_choice":%s,"messages":[`+
 			`{"role":"user","content":%q}],"tools":[{"type":"function","function":{"name":"book"}}]}`, agentID, choice, book))
@@ -216,7 +216,7 @@ func staysWithSteps(t *testing.T, p *providers) {
 	const agentID = "agt_steps"
 	p.sell(t, "globex", agentID, `"tool_ids":["tool.echo"]`, dime)
 	p.sell(t, "initech", agentID, `"tool_ids":["tool.echo"]`, dime)
-	p.use(t, "globex", agentID, "")
+	p.use(t, "globex", agentID, `"no_client_tools":false`)
 	task := fmt.Sprintf(`{"role":"user","content":%q}`, "/call tool.echo {}\n/call tool.mine {}\n/say done")
 	ask := func(messages string) harness.Answer {
 		return p.buyer.Do(t, "POST", "/v1/chat/completions", harness.JSON(

@@ -62,6 +62,7 @@ func TestConstraints(t *testing.T) {
 
 // A lower data class refuses new data. The origin can still cancel and follow a run that it has sent.
 func classLowered(t *testing.T, c *couple) {
+	runCLI(t, c.here, "routes", "set", c.route, "--max-class", "restricted")
 	runID := c.here.Ask(t, c.there.Agent, "/wait 50s", `"policy_context":{"data_classification":"restricted"}`)
 	await(t, c.here.Client, runID, func(a harness.Answer) bool { return a.Str("run.status") == "running" })
 	c.grant(t, map[string]any{"max_data_classification": "internal"})

@@ -47,7 +47,7 @@ func TestDefaultProtection_StoredRoutes(t *testing.T) {
 	harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(w.command(t, "routes explain --agent agt_far"), "stk_globex_1") })
 
 	w.wantWeakRoutes(t, "rte_any_class rte_far rte_tools")
-	mentions(t, w.apply(t, `{"route":{"route_id":"rte_far",`+farRoute+`}}`), "rte_far")
+	mentions(t, w.apply(t, `{"route":{"route_id":"rte_far",`+farRoute+`}}`), "1 unchanged")
 	w.command(t, "routes set rte_far --max-hold 1m")
 	mentions(t, squeezed(w.command(t, "routes get rte_far")), "unredacted", "on failure none", "sticky principal")
 
@@ -55,6 +55,7 @@ func TestDefaultProtection_StoredRoutes(t *testing.T) {
 	await(t, w.buyer.Client, runID, status("completed"))
 	mentions(t, string(evidence{}.collect(t, w.globex.Nodes[0], w.seller)["data directory"]), "old@example.com")
 
+	w.acme.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
 	w.command(t, tightenRoute)
 	w.wantWeakRoutes(t, "rte_any_class rte_tools")
 	w.sendByRoute(t)

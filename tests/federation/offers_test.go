@@ -130,17 +130,12 @@ func TestOffers(t *testing.T) {
 	t.Run("ends", func(t *testing.T) { offerEnds(t, c.market(t)) })
 }
 
-// offerClass checks that "offers use" warns until the route limits the data class, and keeps a limit.
+// offerClass checks that "offers use" limits the data class, and keeps the limit.
 func offerClass(t *testing.T, m *market) {
 	putAgent(t, m.seller, "agt_x", offeredAgent{Instructions: "Answer."})
 	m.add(t, true, "agt_x")
-	const warning = "warning: globex can receive data of any class"
-	mentions(t, m.offers(t, true, "use", "globex/agt_x"), warning, "--max-class internal")
-	for _, flag := range []string{"--max-class=internal", "--no-redact"} {
-		got := strings.Join(strings.Fields(m.offers(t, true, "use", "globex/agt_x", flag)), " ")
-		if want := "max class internal"; !strings.Contains(got, want) || strings.Contains(got, warning) {
-			t.Errorf("%s: got %q, want %q and no warning", flag, got, want)
-		}
+	for _, flag := range []string{"--also", "--no-redact"} {
+		mentions(t, squeezed(m.offers(t, true, "use", "globex/agt_x", flag)), "max class internal")
 	}
 	refusal := commandAs(t, m.acme, m.buyer.Key, false,
 		"runs", "create", "--agent", "agt_x", "--class", "confidential", "--text", "hi")

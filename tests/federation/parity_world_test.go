@@ -93,22 +93,23 @@ func (w *parityWorld) pair(t *testing.T) {
 	w.seller.Root.PutOpenExports(t, 200, peeringID, []exportedGrant{grant})
 }
 
-// publish defines an agent at the seller, with these members as JSON, and opens every path to it.
+// publish defines an agent at the seller, with these members as JSON, and opens every path to it. The
+// routes send the client's tools, which a local agent gets too.
 func (w *parityWorld) publish(t *testing.T, agentID, members string) {
 	t.Helper()
 	w.seller.Want(t, 201, "PUT", "/v1/agents/"+agentID, harness.JSON(`{"agent":{%s}}`, members))
 
 	w.granted.Want(t, 201, "PUT", "/v1/federation/routes/rte_"+agentID,
-		harness.JSON(`{"route":{"match":{"agent_id":%q},"targets":[{"organization":"globex"}]}}`, agentID))
+		harness.JSON(`{"route":{"match":{"agent_id":%q},"targets":[{"organization":"globex"}],"no_client_tools":false}}`, agentID))
 
 	offerAt(t, w.globex, w.seller, agentID, "--to", "acme/"+w.offered.tenantID)
-	commandAs(t, w.acme, w.offered.Key, true, "offers", "use", "globex/"+agentID)
+	commandAs(t, w.acme, w.offered.Key, true, "offers", "use", "globex/"+agentID, "--client-tools")
 
 	offerAt(t, w.globex, w.seller, agentID, "--to", "initech/"+w.broker.ID)
-	commandAs(t, w.initech, w.broker.Key, true, "offers", "use", "globex/"+agentID)
+	commandAs(t, w.initech, w.broker.Key, true, "offers", "use", "globex/"+agentID, "--client-tools")
 	w.broker.Want(t, 201, "PUT", "/v1/agents/"+agentID, `{"agent":{"description":"Passes runs on."}}`)
 	offerAt(t, w.initech, w.broker, agentID, "--to", "acme/"+w.brokered.tenantID, "--subcontracts")
-	commandAs(t, w.acme, w.brokered.Key, true, "offers", "use", "initech/"+agentID)
+	commandAs(t, w.acme, w.brokered.Key, true, "offers", "use", "initech/"+agentID, "--client-tools")
 
 	w.sellToCustomer(t, agentID)
 	for _, p := range w.forwardedPaths() {

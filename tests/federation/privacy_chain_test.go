@@ -14,7 +14,10 @@ import (
 func withheldInTheMiddle(t *testing.T, c *chain) {
 	c.in.put(t, export{TenantID: c.first.ID, LocalTenantID: c.middle.ID, Scopes: allScopes, Journal: "withheld"})
 	c.middle.Want(t, 200, "PUT", "/v1/federation/routes/rte_"+c.last.Agent, harness.JSON(
-		`{"route":{"match":{"agent_id":%q},"targets":[{"organization":%q}],"redact":"pol_default"}}`, c.last.Agent, c.out.to.name))
+		`{"route":{"match":{"agent_id":%q},"targets":[{"organization":%q}],"restore_values":false}}`, c.last.Agent, c.out.to.name))
+	for _, agentID := range []string{c.last.Agent, c.middle.Agent} { // so that the middle gets the address
+		runCLI(t, c.first, "routes", "set", "rte_"+agentID, "--ruleset=")
+	}
 	c.last.Want(t, 200, "PUT", "/v1/agents/"+c.last.Agent, harness.JSON(`{"agent":{"tool_ids":["tool.ask","tool.zqomitted"]}}`))
 
 	for agentID, text := range map[string]string{c.last.Agent: asking, c.middle.Agent: supplier(asking)} {

@@ -106,6 +106,7 @@ func redactedContent(t *testing.T, c *couple) {
 		a := c.here.Want(t, 200, "POST", "/v1/agents/"+c.there.Agent+"/runs", harness.Question(address, `"run_options":{"dry_run":true}`))
 		return a.Str("dry_run.policy_outcome.decision")
 	}
+	cli("routes", "set", c.route, "--ruleset=", "--restore-values=false", "--client-tools")
 	wantAll(t, cli("routes", "explain", "--agent", c.there.Agent), "sent unredacted")
 	await(t, c.here.Client, c.here.Ask(t, c.there.Agent, "zqpublic@example.com"), status("completed"))
 	if got := dryRun(); got != "allowed" {

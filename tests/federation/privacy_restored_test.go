@@ -13,7 +13,7 @@ func restoredValues(t *testing.T, c *couple) {
 	c.here.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_phones", `{"ruleset":{"redact":["phone"]}}`)
 	c.here.Want(t, 201, "PUT", "/v1/tools/tool.colleague", harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":%q}}}`, c.there.Agent))
 	c.here.Want(t, 200, "PUT", "/v1/agents/"+c.here.Agent, `{"agent":{"tool_ids":["tool.colleague"],"policy_id":"pol_reversible"}}`)
-	c.lead(t, nil)
+	c.lead(t, map[string]any{"redact": ""})
 	await(t, c.here.Client, c.here.Ask(t, c.here.Agent, colleague("zqsent@example.com")), status("completed"))
 
 	c.lead(t, map[string]any{"redact": "pol_phones"})

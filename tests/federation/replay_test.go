@@ -246,7 +246,7 @@ func (d *replayDesk) replayAgainst(t *testing.T, receipts int) {
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool { return d.receipts(t) == receipts+3 }) || r.After.CostUSD != 0.75 {
 		t.Errorf("%d receipts after %+v", d.receipts(t), r)
 	}
-	if got := d.buyer.Want(t, 200, "GET", "/v1/runs/"+r.Runs[1].RunID, nil).Str("run.output.text"); !strings.Contains(got, "[REDACTED:email]") {
+	if got := d.seller.Want(t, 200, "GET", "/v1/runs/"+r.Runs[1].RunID, nil).Str("run.input.text"); !strings.Contains(got, "[EMAIL_") {
 		t.Errorf("the partner got %q", got)
 	}
 }

@@ -274,7 +274,7 @@ func TestRestoreValues_Broker(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
 	for name, flags := range map[string][2]string{
-		"the buyer restores": {"--restore-values", "--ruleset=pol_default"}, "the broker restores": {"--no-redact", "--restore-values"},
+		"the buyer restores": {"--restore-values", "--restore-values=false"}, "the broker restores": {"--no-redact", "--restore-values"},
 		"both restore": {"--restore-values", "--restore-values"},
 	} {
 		t.Run(name, func(t *testing.T) {

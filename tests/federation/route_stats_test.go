@@ -30,7 +30,7 @@ func TestRouteStats(t *testing.T) {
 	h.awaitReport(t, w.globex, "agt_x")
 	h.awaitReport(t, w.initech, "agt_x")
 	h.command(t, "offers use globex/agt_x")
-	h.command(t, "offers use initech/agt_x --also")
+	h.command(t, "offers use initech/agt_x --also --on-failure none")
 
 	t.Run("counters begin at 0", w.beginsAtZero)
 	t.Run("results by target", w.showsResults)

@@ -249,12 +249,12 @@ func checkRestoring(t *testing.T, r *editedRoute) {
 
 // checkTargetEdits adds targets and a ruleset to a route with a member of the own cluster.
 func checkTargetEdits(t *testing.T, m *market) {
-	r := &editedRoute{m.buyer, "rte_r", `{"match":{"agent_id":"agt_tri"},"max_hold_ms":10000,"on_failure":"none",
+	r := &editedRoute{m.buyer, "rte_r", `{"match":{"agent_id":"agt_tri"},"max_hold_ms":10000,"on_failure":"none","redact":"",
 		"targets":[{"stack_id":"stk_acme_1"},{"organization":"hooli"}]}`}
-	const newPeer = "targets.2.max_data_classification targets.2.organization targets.2.weight"
+	const newPeer = "redact targets.1.redact targets.2.max_data_classification targets.2.organization targets.2.weight"
 
 	for _, c := range []struct{ verb, flags, changed, says string }{
-		{"put", "--ruleset pol_reversible", "redact", "redacted by pol_reversible"},
+		{"put", "--ruleset pol_default", "redact", "redacted by pol_default"},
 		{"put", "--ruleset=", "", "agentos routes set rte_r --ruleset"},
 		{"put", "--weight local=0", "targets.2.local targets.2.weight", "local (0)"},
 		{"put", "--weight globex=0", "", "agentos routes set rte_r --weight globex=0"},

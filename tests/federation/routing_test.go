@@ -17,26 +17,25 @@ func TestRouting_Put(t *testing.T) {
 	acme.AddNode(t, "stk_acme")
 	tenant := harness.NewTenant(t, acme.Admin(t, 0), nil)
 
-	const suggestion = "--on-failure avoid"
 	for _, step := range []struct {
 		flags       string
 		says, omits []string
 	}{
-		{flags: "--agent agt_x --to globex --max-class internal --lost-after 30s --max-hold 10s", omits: []string{suggestion}},
+		{flags: "--agent agt_x --to globex --max-class public --lost-after 30s --max-hold 10s", says: []string{"avoid the target", "sticky session"}},
 		{
 			flags: "--agent agt_x --to globex --to initech=0",
 			says: []string{
-				"new target initech of route rte_x gets data only up to the class internal", "to restricted", "max class internal\n",
-				"no longer has max_hold_ms (--max-hold), lost_after_ms (--lost-after)", suggestion,
+				"new target initech of route rte_x gets data only up to the class public", "to restricted", "max class public\n",
+				"no longer has max_hold_ms (--max-hold), lost_after_ms (--lost-after)",
 			},
 		},
 		{
 			flags: "--weight globex=95 --weight initech=5",
-			says:  []string{"globex (95)", "initech (5)", "agent=agt_x", "max class internal\n"},
-			omits: []string{"no longer", "new target", suggestion},
+			says:  []string{"globex (95)", "initech (5)", "agent=agt_x", "max class public\n"},
+			omits: []string{"no longer", "new target"},
 		},
 		{flags: "--weight hooli=5", says: []string{"hooli must be one of the targets of rte_x: globex (95), initech (5)"}},
-		{flags: "--slow-after 2s", says: []string{`must be "avoid" or "replace"`}},
+		{flags: "--on-failure none --slow-after 2s", says: []string{`must be "avoid" or "replace"`}},
 		{flags: "--on-failure avoid --slow-after 2s", says: []string{"avoid the target", "slow after 2s", "sticky session"}},
 		{
 			flags: "--to globex --to initech",
@@ -115,7 +114,7 @@ func routesAroundSeller(t *testing.T, buyersBinary, sellersBinary string) {
 	}
 }
 
-// A route without the new options chooses what the release chooses.
+// A route with these options off chooses what the release chooses.
 func TestRouting_ReleasedChoices(t *testing.T) {
 	t.Parallel()
 	const tenantID = "tnt_split"
@@ -133,7 +132,7 @@ func TestRouting_ReleasedChoices(t *testing.T) {
 		putAgent(t, tenant, pricedAgent, offeredAgent{Description: "The same."})
 
 		tenant.Want(t, 201, "PUT", "/v1/federation/routes/rte_split", harness.JSON(`{"route":{
-			"match":{"agent_id":%q,"labels":{"split":"yes"}},
+			"match":{"agent_id":%q,"labels":{"split":"yes"}},"on_failure":"none","sticky":"principal",
 			"targets":[{"local":true,"weight":6},{"organization":"globex","weight":4,"terms":{"per_run_usd":0.25}}]}}`, pricedAgent))
 
 		for i := range 40 {

@@ -18,7 +18,7 @@ const (
 	reversibleWriter = "agt_reversible" // local, with pol_reversible
 	withheldWriter   = "agt_withheld"
 	fullWriter       = "agt_full"     // with a full journal
-	restoredWriter   = "agt_restored" // with --restore-values
+	restoredWriter   = "agt_restored" // its route restores values
 )
 
 // readerAddress is in every request to a streamMarket. Its model writes what it has got for it in place
@@ -53,9 +53,9 @@ func newStreamMarket(t *testing.T, buyerBinary, sellerBinary string) *streamMark
 		m.add(t, true, agentID, "--per-run", "0.001", "--stream", "--journal", journal)
 	}
 
-	m.offers(t, true, "use", "globex/"+withheldWriter)
-	m.offers(t, true, "use", "globex/"+fullWriter)
-	m.offers(t, true, "use", "globex/"+restoredWriter, "--restore-values")
+	m.offers(t, true, "use", "globex/"+withheldWriter, "--restore-values=false")
+	m.offers(t, true, "use", "globex/"+fullWriter, "--restore-values=false")
+	m.offers(t, true, "use", "globex/"+restoredWriter)
 	return m
 }
 

@@ -52,7 +52,7 @@ func usageByOrganization(t *testing.T, c *couple) {
 // toolByFlags checks that "tools add --agent" stores what its flags say.
 func toolByFlags(t *testing.T, c *couple) {
 	for flags, want := range map[string]string{
-		"": `"config":{"agent_id":"agt_parts","files":true}`,
+		"--files": `"config":{"agent_id":"agt_parts","files":true}`,
 		"--no-files --history --organization globex": `"config":{"agent_id":"agt_parts","history":true,"organization":"globex"}`,
 	} {
 		out := cli(t, c.acme, append([]string{"tools", "add", "parts", "--key-file", keyFileOf(t, c.here), "--agent", "agt_parts"}, strings.Fields(flags)...)...)

@@ -38,7 +38,7 @@ func TestStart_DistantPrimary(t *testing.T) {
 		fallback string
 		flags    []string
 	}{
-		{"initech", nil},
+		{"initech", []string{"--on-failure", "none"}},
 		{"initech", []string{"--on-failure", "avoid"}},
 		{"local", []string{"--on-failure", "avoid"}},
 	} {

@@ -220,12 +220,7 @@ func TestImport_Overwrite(t *testing.T) {
 	n.writesNothing(t, func() { n.importFrom(t, dir, 0, only...).says("route 0 0 2 0 0") })
 	wantEqual(t, "the status", n.Want(t, 200, "GET", "/v1/schedules/sch_report", nil).Str("schedule.status"), "paused")
 
-	// A node shows the settings that were turned off.
-	route := want["route"][0]
-	route["on_failure"] = "none"
-	route["sticky"] = "principal"
-	route["slow_after_ms"] = harness.Decode([]byte("0"))
-	route["targets"].([]any)[0].(map[string]any)["max_data_classification"] = "restricted"
+	want["route"][0]["slow_after_ms"] = harness.Decode([]byte("0")) // a node shows that it was turned off
 	wantEqual(t, "the definitions", definitions(t, n.Tenant), want)
 }
 
@@ -309,4 +304,26 @@ func TestImport_MaskOfIgnoredMember(t *testing.T) {
 	n.importFrom(t, dir, 0, "--only", "tool").says("config.header is left out")
 	wantEqual(t, "config.header", n.Want(t, 200, "GET", "/v1/tools/tool.a", nil).At("tool.config.header"), nil)
 	n.writesNothing(t, func() { n.importFrom(t, dir, 0, "--only", "tool", "--overwrite").says("tool 0 0 1 0 0") })
+}
+
+// An export that omits a route's settings comes from a node on which they were off.
+func TestImport_RouteWithoutDefaults(t *testing.T) {
+	t.Parallel()
+	n := sharedSite(t).newTenant(t)
+	dir := handmade(t, map[string]string{
+		"routes.jsonl": `{"route_id":"rte_old","match":{"agent_id":"agt_far"},"targets":[{"organization":"globex","weight":1}],` +
+			`"lost_after_ms":0,"on_lost":"fail"}`,
+	})
+
+	n.importFrom(t, dir, 0)
+	n.writesNothing(t, func() { n.importFrom(t, dir, 0) })
+
+	route := n.Want(t, 200, "GET", "/v1/federation/routes/rte_old", nil)
+	var got []any
+	for _, field := range []string{
+		"redact", "no_client_tools", "restore_values", "adopt_timeout", "on_failure", "sticky", "targets.0.max_data_classification",
+	} {
+		got = append(got, route.At("route."+field))
+	}
+	wantEqual(t, "the settings", fmt.Sprintln(got...), " false false false none principal restricted\n")
 }

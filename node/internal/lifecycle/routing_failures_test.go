@@ -93,7 +93,7 @@ func TestRouting_BrokenAgent(t *testing.T) {
 
 func TestRouting_WithoutOption(t *testing.T) {
 	inRoutingMarket(t, plan{}, func(m *routingMarket) {
-		globex, _ := m.trade(nil, 1, 0)
+		globex, _ := m.trade(func(r *client.Route) { r.OnFailure = "none" }, 1, 0)
 		globex.model.set(returns500)
 
 		if got := m.steady(30); got.sentTo["globex"] != 30 || got.replaced > 0 {
@@ -326,7 +326,7 @@ func TestRouting_LocalTarget(t *testing.T) {
 
 	t.Run("a canary with the weight 0 stays off", func(t *testing.T) {
 		inRoutingMarket(t, plan{buyerWorkers: 4}, func(m *routingMarket) {
-			setUp(m, "")
+			setUp(m, "none")
 			if got := burst(m); got.sentTo["acme"] != 40 {
 				t.Errorf("got %v, want all runs at acme", got)
 			}

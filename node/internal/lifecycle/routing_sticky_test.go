@@ -36,9 +36,9 @@ func (m *routingMarket) forwardedEvents(p *party, runID string) (payloads string
 
 func TestSticky_OneCallerFollowsTheWeights(t *testing.T) {
 	inRoutingMarket(t, plan{}, func(m *routingMarket) {
-		m.trade(nil, 50, 50)
+		m.trade(sticky("principal"), 50, 50)
 		if got := m.steady(20); len(got.sentTo) != 1 {
-			t.Errorf("without the option: got %v, want one target", got)
+			t.Errorf("by principal: got %v, want one target", got)
 		}
 
 		// The ids are random, so these bounds are six standard deviations wide.

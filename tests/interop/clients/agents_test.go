@@ -135,8 +135,8 @@ func TestAgentsAsModels(t *testing.T) {
 	command(t, host, slices.Concat(add, []string{"agt_partner"})...)
 	command(t, host, slices.Concat(add, []string{"agt_model", "--model", echo})...)
 	letApprove(t, host, buyer.ID)
-	command(t, buyer.Client, "offers", "use", "globex/agt_partner")
-	command(t, buyer.Client, "offers", "use", "globex/agt_model")
+	command(t, buyer.Client, "offers", "use", "globex/agt_partner", "--client-tools")
+	command(t, buyer.Client, "offers", "use", "globex/agt_model", "--client-tools")
 
 	node(t, "openai", "agents.test.mjs",
 		"AGENTOS_URL="+acme.Nodes[0].APIURL, "AGENTOS_OTHER_URL="+acme.Nodes[1].APIURL, "SHOP_URL="+payments.URL,
