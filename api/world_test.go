@@ -175,7 +175,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		},
 	})
 	gateway, err := model.New(model.Options{
-		Providers: []model.Provider{builtin.New()}, Connected: w.backends.Connected, Policy: policy.New(policy.Options{Lookup: w.sets.Lookup}), Routes: route.New(route.Options{}),
+		Providers: []model.Provider{builtin.New()}, Connected: w.backends.Connected, Policy: policy.New(policy.Options{Lookup: w.sets.Lookup, Key: w.sets.Key}), Routes: route.New(route.Options{}),
 		Meter: tariff, Budget: model.NewLedger(w.store, modelCommands), NodeID: "stk_a", Files: w.files,
 	})
 	w.must(err)

@@ -61,12 +61,12 @@ func TestLedger_CutThenRepeated(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	ask(1)
+	ask(2)
 	first, _ := h.tokens(t)
 	if first < 2+1 || first > 2+3 {
 		t.Errorf("the cut answer costs %d", first)
 	}
-	ask(1)
+	ask(2)
 	h.want(t, "cut twice", 2*first)
 	ask(1000)
 	h.want(t, "then whole", 2*first+2+50)

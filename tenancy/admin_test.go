@@ -26,7 +26,7 @@ func TestDirectory_CreateTenant(t *testing.T) {
 		t.Fatalf("got %+v", got)
 	}
 	want := &tenancy.Tenant{
-		ID: "tnt_demo", Name: "Demo", Status: tenancy.Active, PlanTier: "demo", DefaultPolicyID: "pol_default",
+		ID: "tnt_demo", Name: "Demo", Status: tenancy.Active, PlanTier: "demo", DefaultPolicyID: "pol_reversible",
 		CreatedAt: got.CreatedAt, UpdatedAt: got.UpdatedAt,
 		Entitlements: tenancy.Entitlements{
 			ModelTiersAllowed: []string{"fast", "balanced"}, ModelBackendsAllowed: []string{"builtin", "openai", "ollama"}, ToolIDsAllowed: []string{},

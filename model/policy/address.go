@@ -46,7 +46,18 @@ func (w *window) beginsAddress(i int) bool {
 func (w *window) nextAddress(i int) address {
 	// An encoded separator, such as %20, ends a word only in an address whose at sign is encoded.
 	plain, encoded := i, i
+	sign := -1 // the position of the next byte that can begin an at sign
 	for letter := false; i < len(w.buf); {
+		if sign < i {
+			sign = nextSign(w.buf, i)
+			if sign == len(w.buf) {
+				break
+			}
+			if space := strings.LastIndexAny(w.buf[i:sign], " \n"); space >= 0 { // no address reaches across it
+				i += space
+			}
+		}
+
 		r, n, escaped := decodeChar(w.buf[i:])
 		if r == '@' {
 			start := plain
@@ -71,6 +82,27 @@ func (w *window) nextAddress(i int) address {
 		}
 	}
 	return address{start: len(w.buf), at: len(w.buf), end: len(w.buf)}
+}
+
+// nextSign returns the position of the first "@" or "%" in s from i on, or len(s). It searches in
+// blocks, so that a text with only one of the two isn't read to its end for each address.
+func nextSign(s string, i int) int {
+	const blockSize = 512
+	for ; i < len(s); i += blockSize {
+		block := s[i:min(i+blockSize, len(s))]
+		end := strings.IndexByte(block, '@')
+		if end >= 0 {
+			block = block[:end]
+		}
+
+		if percent := strings.IndexByte(block, '%'); percent >= 0 {
+			return i + percent
+		}
+		if end >= 0 {
+			return i + end
+		}
+	}
+	return len(s)
 }
 
 // joiner returns the length of the apostrophe or ampersand at i if it continues the word that begins

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"context"
+	"crypto/rand"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -9,11 +10,11 @@ import (
 
 // Options configures an Engine.
 type Options struct {
-	// Lookup returns one of a tenant's rulesets, compiled and shared; nil means that there are none. It is called for every id
-	// except DefaultID, which is the same for all tenants.
+	// Lookup returns one of a tenant's rulesets, compiled and shared; nil means that there are only the built-in
+	// ones. It is called for every id except DefaultID, which is the same for all tenants.
 	Lookup func(ctx context.Context, tenantID, policyID string) (*Rules, bool, error)
-	// Key returns the secret key of a tenant's placeholders, which is the same on every member. It is
-	// required if Lookup returns reversible rulesets.
+	// Key returns the secret key of a tenant's placeholders, which is the same on every member. If it
+	// is nil, the keys last only as long as the Engine.
 	Key func(ctx context.Context, tenantID string) ([]byte, error)
 	// IDs returns the ids of the rulesets that a tenant has stored. It may be nil.
 	IDs func(ctx context.Context, tenantID string) ([]string, error)
@@ -31,6 +32,16 @@ var _ model.Policy = (*Engine)(nil)
 
 // New returns an Engine.
 func New(o Options) *Engine {
+	if o.Lookup == nil {
+		builtIn := mustCompile(Reversible())
+		o.Lookup = func(_ context.Context, _, policyID string) (*Rules, bool, error) {
+			return builtIn, policyID == ReversibleID, nil
+		}
+	}
+	if o.Key == nil {
+		secret := rand.Text()
+		o.Key = func(_ context.Context, tenantID string) ([]byte, error) { return []byte(secret + tenantID), nil }
+	}
 	return &Engine{lookup: o.Lookup, key: o.Key, ids: o.IDs, base: mustCompile(Default())}
 }
 
@@ -60,14 +71,13 @@ func (e *Engine) Compiled(ctx context.Context, tenantID, policyID string) (*Rule
 	if policyID == "" || policyID == DefaultID {
 		return e.base, nil
 	}
-	if e.lookup != nil {
-		rules, ok, err := e.lookup(ctx, tenantID, policyID)
-		if err != nil {
-			return nil, err
-		}
-		if ok {
-			return rules, nil
-		}
+
+	rules, ok, err := e.lookup(ctx, tenantID, policyID)
+	if err != nil {
+		return nil, err
+	}
+	if ok {
+		return rules, nil
 	}
 	return nil, fault.New(fault.NotFound,
 		"There is no ruleset %q, so the model call is blocked; create the ruleset, or use the built-in ruleset %q.",

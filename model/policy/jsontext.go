@@ -31,11 +31,14 @@ func (p *pass) json(raw json.RawMessage, path func() string) json.RawMessage {
 	if len(raw) == 0 {
 		return raw
 	}
-	if len(p.rules.custom) == 0 && p.vault == nil && bytes.IndexByte(raw, '\\') < 0 {
+	if len(p.rules.custom) == 0 && bytes.IndexByte(raw, '\\') < 0 {
 		// Without escapes, the strings appear verbatim in the JSON text, between delimiters that can't be part of a match. So if
 		// nothing is found in the whole text, there is nothing in the strings either.
+		text := string(raw)
 		scan := scanner{rules: p.rules}
-		if scan.scan(string(raw)); len(scan.redactions) == 0 {
+		scan.scan(text)
+
+		if known, _, _ := p.vault.nextKnown(text, 0); known == nil && len(scan.redactions) == 0 {
 			return raw
 		}
 	}

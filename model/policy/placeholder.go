@@ -3,6 +3,7 @@ package policy
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/binary"
 	"hash"
 	"slices"
 	"strings"
@@ -39,10 +40,10 @@ type vault struct {
 	byName map[string]*hidden
 	labels []string
 	// byText has the values by their first MaxMatch bytes, and lengths the lengths of those keys by
-	// their first minKnown bytes, in ascending order. first says which bytes begin a key.
+	// their first minKnown bytes, in ascending order. heads is a filter for those first bytes.
 	byText  map[string]*hidden
 	lengths map[string][]int
-	first   [256]bool
+	heads   headFilter
 	// added has the values in the order of their arrival, and state is a hash of them and the key.
 	added []*hidden
 	state [sha256.Size]byte
@@ -100,18 +101,55 @@ func (v *vault) index(text string, h *hidden) {
 	if len(text) < minKnown || v.byText[text] != nil {
 		return
 	}
-	v.byText[text], v.first[text[0]] = h, true
+	v.byText[text] = h
+	v.heads.add(text)
+
 	head := text[:minKnown]
 	if at, found := slices.BinarySearch(v.lengths[head], len(text)); !found {
 		v.lengths[head] = slices.Insert(v.lengths[head], at, len(text))
 	}
 }
 
-// knownAt returns the longest known value with which s begins, and its length in s.
-func (v *vault) knownAt(s string) (*hidden, int) {
-	if len(s) < minKnown || !v.first[s[0]] {
-		return nil, 0
+// headFilter is a Bloom filter for the first minKnown bytes of texts.
+type headFilter [1 << (headBits - 6)]uint64
+
+const headBits = 12
+
+func hashHead(head uint32) uint32 { return head * 0x9e3779b1 >> (32 - headBits) }
+
+func (f *headFilter) add(text string) {
+	bit := hashHead(binary.BigEndian.Uint32([]byte(text[:minKnown])))
+	f[bit/64] |= 1 << (bit % 64)
+}
+
+// next returns the first position from at on where one of the texts may begin in s, or len(s).
+func (f *headFilter) next(s string, at int) int {
+	for ; at+minKnown <= len(s); at++ {
+		bit := hashHead(binary.BigEndian.Uint32([]byte(s[at : at+minKnown])))
+		if f[bit/64]&(1<<(bit%64)) != 0 {
+			return at
+		}
 	}
+	return len(s)
+}
+
+// nextKnown returns the first known value in s from at on, with its start and its end. A nil vault knows none.
+func (v *vault) nextKnown(s string, at int) (h *hidden, start, end int) {
+	if v == nil || len(v.byText) == 0 {
+		return nil, len(s), len(s)
+	}
+
+	for at = v.heads.next(s, at); at < len(s); at = v.heads.next(s, at+1) {
+		if h, n := v.knownAt(s[at:]); h != nil {
+			return h, at, at + n
+		}
+	}
+	return nil, len(s), len(s)
+}
+
+// knownAt returns the longest known value with which s begins, and its length in s. s has at least
+// minKnown bytes.
+func (v *vault) knownAt(s string) (*hidden, int) {
 	for _, n := range slices.Backward(v.lengths[s[:minKnown]]) {
 		if n > len(s) {
 			continue
@@ -167,13 +205,15 @@ func (v *vault) joinOverlaps(s string, found []model.Redaction) (joined []model.
 		}
 	}
 
-	for at := range len(s) {
-		for ; len(found) > 0 && found[0].Start <= at; found = found[1:] {
+	for at := 0; at < len(s); {
+		h, start, end := v.nextKnown(s, at)
+		for ; len(found) > 0 && found[0].Start <= start; found = found[1:] {
 			add(found[0])
 		}
-		if h, n := v.knownAt(s[at:]); h != nil {
-			add(model.Redaction{Type: h.typ, Start: at, End: at + n, Replacement: h.Placeholder})
+		if h != nil {
+			add(model.Redaction{Type: h.typ, Start: start, End: end, Replacement: h.Placeholder})
 		}
+		at = start + 1
 	}
 
 	for i := range joined {

@@ -81,7 +81,7 @@ func TestRulesets(t *testing.T) {
 	if got, err := h.redacted(t, "tnt_a", "pol_own", text); err != nil || got != "case 1234 of [REDACTED:email]" {
 		t.Errorf("got %q, %v", got, err)
 	}
-	set.Redact, set.Custom = nil, []policy.Expression{{Name: "case", Pattern: `\b\d{4}\b`}}
+	set.Redact, set.Custom = []string{}, []policy.Expression{{Name: "case", Pattern: `\b\d{4}\b`}}
 	if h.mustPut(t, set) {
 		t.Error("a replaced ruleset is new")
 	}

@@ -153,7 +153,7 @@ func (c *parityConversation) play(t *testing.T, turn scriptedTurn) (played playe
 
 	played.tools = c.w.cast.toolInputs()
 	for _, call := range c.w.model.Calls()[before:] {
-		played.model = append(played.model, withoutCallIDs(call.Body))
+		played.model = append(played.model, withoutCallIDs(placeholderDigest.ReplaceAll(call.Body, []byte("$1]"))))
 	}
 	return played
 }
@@ -222,6 +222,9 @@ func (c *parityConversation) resolve(t *testing.T, run harness.Answer, callID st
 	by.Want(t, 200, "POST", "/v1/runs/"+runID+"/calls/"+callID+":resolve", `{"resolve":{`+outcome+`}}`)
 	return jsonText(asked)
 }
+
+// placeholderDigest matches a placeholder, whose letters depend on who has redacted the value.
+var placeholderDigest = regexp.MustCompile(`(\[[A-Z]+)_[a-z]{12}\]`)
 
 var generatedCallID = regexp.MustCompile(`[a-z]+_[0-9A-Z]{26}`)
 

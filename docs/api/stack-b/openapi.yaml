@@ -2469,7 +2469,7 @@ components:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. Other values, such as names, pass; docs/reference/governance.md#redaction lists them."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. When left out, a new ruleset gets all types, and a stored one keeps its list. Other values, such as names, pass; docs/reference/governance.md#redaction lists them."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
@@ -2543,7 +2543,7 @@ components:
       required: [ruleset, tenant_id, correlation_id]
       properties:
         ruleset: {$ref: "#/components/schemas/Ruleset"}
-        warnings: {type: array, items: {type: string}, description: "The patterns that contain a backspace or end with a line break."}
+        warnings: {type: array, items: {type: string}, description: "The stored patterns that contain a backspace or end with a line break. A put refuses such patterns."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     RulesetList:
