@@ -55,6 +55,10 @@ func (c *call) putSchedule(
 	if err != nil {
 		return nil, false, 0, err
 	}
+	if err := c.checkTakeover(before, &v); err != nil {
+		return nil, false, 0, err
+	}
+
 	put := c.s.o.Schedules.Put
 	if c.keepsPaused(before) {
 		put, v.PausedBecause = c.s.o.Schedules.PutPaused, before.PausedBecause

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/reach"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/internal/connlimit"
@@ -143,6 +144,31 @@ func (c *call) scheduleWarnings(v *schedule.Schedule) (found []string) {
 	return append(found, v.Event.Warnings()...)
 }
 
+// checkTakeover refuses to give a trigger the caller's personal logins while its former owner knows its
+// secret. before may be nil.
+func (c *call) checkTakeover(before, sent *schedule.Schedule) error {
+	staysTrigger := before != nil && before.Event != nil && sent.Cron == ""
+	setsSecret := sent.Event != nil && sent.Event.Secret != ""
+	if !staysTrigger || setsSecret || before.PrincipalID == c.auth.Principal.ID {
+		return nil
+	}
+
+	agentID, _, err := sent.Request()
+	if err != nil {
+		return nil // the put says what is wrong
+	}
+
+	return c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error {
+		reached, err := reach.Of(r, c.s.o.Catalog.Commands(), before.TenantID, agentID)
+		if err != nil || len(reached.PersonalServers) == 0 {
+			return err
+		}
+		return fault.New(fault.Conflict, "The trigger belongs to %s, who knows its secret, and its runs would use your personal "+
+			"login at %s. To take it over, event.secret must be set.", before.PrincipalID, fault.Enumerate(reached.PersonalServers),
+		).With("field", "schedule.event.secret")
+	})
+}
+
 // inheritedSecretWarnings warns if a put gives a trigger another owner without replacing its secret.
 // sent is the event of the put, or nil.
 func inheritedSecretWarnings(before, after *schedule.Schedule, sent *trigger.Config) []string {
@@ -152,7 +178,7 @@ func inheritedSecretWarnings(before, after *schedule.Schedule, sent *trigger.Con
 		return nil
 	}
 	return []string{fmt.Sprintf("The trigger keeps its secret, so whoever has the secret starts runs with the rights "+
-		"and personal logins of %s instead of %s. Set event.secret to replace the secret.",
+		"of %s instead of %s. Set event.secret to replace the secret.",
 		after.PrincipalID, before.PrincipalID)}
 }
 

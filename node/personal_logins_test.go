@@ -245,7 +245,8 @@ func TestPersonalLogins_ChangeWarnings(t *testing.T) {
 	newMailOffice(t).checkChangeWarnings()
 }
 
-// A trigger's put warns about the personal logins that events can use, and about an inherited secret.
+// A trigger's put warns about the personal logins that events can use, and its former owner
+// gets no access to those of the next.
 func TestPersonalLogins_TriggerWarnings(t *testing.T) {
 	t.Parallel()
 	o := newMailOffice(t)
@@ -254,7 +255,7 @@ func TestPersonalLogins_TriggerWarnings(t *testing.T) {
 
 	for _, step := range []struct{ principalID, want string }{
 		{"usr_first", "your personal login at tool.mail"},
-		{"usr_second", "personal logins of usr_second instead of usr_first"},
+		{"usr_second", "belongs to usr_first, who knows its secret"},
 	} {
 		key, err := o.admin.IssueKey(t.Context(), busyTenant,
 			client.KeyCreate{PrincipalID: step.principalID, Roles: []string{"tenant_admin"}})

@@ -120,16 +120,13 @@ func (d trial) warnings(t *testing.T) {
 	d.follow(t, d.run(t, 0, "models tier fast builtin/echo-1 --output json", "for embed calls", `"tier"`), "!warning")
 }
 
-// A tier has no tenant, so no hint may suggest that, and --tenant gets a warning.
+// A tier has no tenant, so a change with --tenant is refused.
 func (d trial) tiersAreClusterWide(t *testing.T) {
-	const warning = "warning: tiers are cluster-wide"
-	d.run(t, 0, "models tier premium --automatic --tenant tnt_demo", warning)
-	said := d.run(t, 0, "models tier premium builtin/echo-1 --tenant tnt_demo", warning, "to add a model: agentos models tier")
-	if _, hint, _ := strings.Cut(said, "to add a model:"); strings.Contains(hint, "--tenant") {
-		t.Errorf("got the hint %q, want it without --tenant", hint)
-	}
-	d.run(t, 0, "models tier premium --tenant tnt_demo", "!"+warning)
-	d.run(t, 0, "models tier premium --automatic", "!"+warning)
+	const refusal = "tiers are cluster-wide"
+	d.run(t, 2, "models tier premium --automatic --tenant tnt_demo", refusal)
+	d.run(t, 2, "models tier premium builtin/echo-1 --tenant tnt_demo", refusal)
+	d.run(t, 0, "models tier premium --tenant tnt_demo", "automatic", "!"+refusal)
+	d.run(t, 0, "models tier premium --automatic", "!"+refusal)
 }
 
 // A run whose call may have had its effect is retried only on purpose.

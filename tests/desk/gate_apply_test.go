@@ -101,14 +101,17 @@ func (g gate) status() {
 
 func (g gate) cutText() {
 	const agent = "agent:\n  agent_id: agt_a\n  "
-	for _, field := range []string{
-		"instructions: Post outages in #ops and never promise a refund.", "instructions: Press the # key.",
-		"instructions: #ops gets outages.", "name: Desk #2", "output_schema: {description: A name, or nothing}",
+	for field, code := range map[string]int{
+		"instructions: Post outages in #ops and never promise a refund.": 2,
+		"instructions: #ops gets outages.":                               2,
+		"output_schema: {description: A name, or nothing}":               2,
+		"instructions: Press the # key.":                                 0,
+		"name: Desk #2":                                                  0,
 	} {
 		g.files(agent + field)
-		g.run(0, "diff -f all", "line 3 is cut off")
+		g.run(code, "diff -f all", "line 3 is cut off")
+		g.run(code, "agents put agt_a --file all/all.yaml", "line 3 is cut off")
 	}
-	g.run(0, "agents put agt_a --file all/all.yaml", "line 3 is cut off")
 	g.files(agent + "instructions: Be brief. # why\n  name: The desk # why\n  description: 'In #ops' #why\n  model_ref: tier:fast #cheap")
 	g.run(0, "diff -f all --strict")
 }

@@ -113,7 +113,7 @@ func TestImport_UnlistedCustomer(t *testing.T) {
 	}
 
 	moved := n.site.newTenant(t)
-	moved.importFrom(t, dir, 0, "--only", "memory", "--dry-run").says("lacks the export's rulesets pol_names")
+	moved.importFrom(t, dir, 5, "--only", "memory").says("lacks the export's rulesets pol_names")
 	moved.importFrom(t, dir, 0, "--all").says("the memory of a customer").omits("lacks the export's rulesets")
 	wantMemory(t, moved, "of-all", "of-ann", "of-bob")
 }

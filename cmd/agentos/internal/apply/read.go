@@ -237,7 +237,9 @@ func (o *object) unwrap(unwrapped *kind) error {
 	}
 	all := parseMembers(raw)
 	o.name, o.definition = name{o.kind.Noun, all.text(o.kind.IDField)}, o.kind.definition(all)
-	o.warnings = o.document.Warnings()
+	if o.warnings, err = o.document.CheckTexts(); err != nil {
+		return fmt.Errorf("%s: %w", cli.Escape(cli.SourceName(o.file)), err)
+	}
 	for _, m := range all {
 		f, text := field{value: m.value}, decoded[string](m.value)
 		switch {

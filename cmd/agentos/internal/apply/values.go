@@ -99,8 +99,13 @@ func (o *object) load(a *cli.App, f *field) error {
 func (o *object) parseSchema(f *field, file, text string) error {
 	documents, err := objectfile.Documents([]byte(text))
 	if len(documents) == 1 {
+		warnings, cut := documents[0].CheckTexts()
+		if cut != nil {
+			return cut
+		}
+
 		f.value, err = documents[0].JSON(nil)
-		for _, warning := range documents[0].Warnings() {
+		for _, warning := range warnings {
 			o.warnings = append(o.warnings, file+": "+warning)
 		}
 	}

@@ -112,7 +112,11 @@ func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any, otherNoun
 		a.Say("warning: %s", onlyApply+ShellQuote(file))
 	}
 	if len(documents) > 0 {
-		for _, warning := range documents[0].Warnings() {
+		warnings, err := documents[0].CheckTexts()
+		if err != nil {
+			return UsageError("%s: %w", SourceName(file), err)
+		}
+		for _, warning := range warnings {
 			a.Say("warning: %s: %s", Escape(SourceName(file)), warning)
 		}
 	}

@@ -47,8 +47,8 @@ tier without it removes it.`,
 		},
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			if a.Tenant != "" && (automatic || len(args) == 2) {
-				a.Say("warning: tiers are cluster-wide, so this change affects all tenants, not only %s; to choose a model for "+
-					"one tenant, set model_ref in its agents", cli.Escape(a.Tenant))
+				return cli.UsageError("tiers are cluster-wide, so this change would affect all tenants, not only %s; to choose "+
+					"a model for one tenant, set model_ref in its agents", cli.Escape(a.Tenant))
 			}
 			switch {
 			case automatic:

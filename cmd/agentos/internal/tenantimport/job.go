@@ -69,7 +69,7 @@ func (j *job) plan(ctx context.Context) (err error) {
 		}
 	}
 
-	if err := j.warnOfUnscreenedMemory(ctx); err != nil {
+	if err := j.checkMemoryIsScreened(ctx); err != nil {
 		return err
 	}
 

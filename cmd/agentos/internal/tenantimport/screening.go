@@ -2,6 +2,7 @@ package tenantimport
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/tool"
@@ -11,9 +12,9 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 )
 
-// warnOfUnscreenedMemory warns if the tenant would lack a ruleset that may have kept the runs' memory
+// checkMemoryIsScreened fails if the tenant would lack a ruleset that may have kept the runs' memory
 // from an embedding model. All rulesets of a tenant apply to imported values, but no others.
-func (j *job) warnOfUnscreenedMemory(ctx context.Context) error {
+func (j *job) checkMemoryIsScreened(ctx context.Context) error {
 	importsRunMemory := false
 	for name, ns := range j.from.namespaces {
 		if ns.excluded == "" && tool.IsRunMemory(name) {
@@ -48,9 +49,11 @@ func (j *job) warnOfUnscreenedMemory(ctx context.Context) error {
 		return err
 	})
 
-	if len(missing) > 0 {
-		j.a.Say("warning: the tenant lacks the export's rulesets %s, so they won't redact what an embedding model gets "+
-			"of the runs' memory; to import them too, add --only ruleset", cli.Escape(strings.Join(missing, ", ")))
+	if err != nil || len(missing) == 0 {
+		return err
 	}
-	return err
+
+	lacking := fmt.Errorf("the tenant lacks the export's rulesets %s, so they wouldn't redact what an embedding model gets "+
+		"of the runs' memory", cli.Escape(strings.Join(missing, ", ")))
+	return cli.Fail(cli.ExitConflict, lacking, "to import them too, add --only ruleset")
 }
