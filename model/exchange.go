@@ -104,10 +104,10 @@ func (l *listing) successors(e *entry, original, former Info) (models []Info, ex
 }
 
 // unserved returns the error for a call of an automatic tier that finds no real model, because one of
-// the backends has no successor for its delisted model. failure is the router's error, or nil.
+// the backends has none yet, or no successor for its delisted model. failure is the router's error, or nil.
 func (c *chatCall) unserved(l *listing, backends []Backend, failure error) error {
 	tier, ofTier := strings.CutPrefix(c.req.ModelRef, tierPrefix)
-	if len(l.unserved) == 0 || !ofTier || !l.isAutomatic(tier) {
+	if !ofTier || !l.isAutomatic(tier) {
 		return nil
 	}
 
@@ -117,8 +117,13 @@ func (c *chatCall) unserved(l *listing, backends []Backend, failure error) error
 	}
 
 	for _, b := range backends {
-		if name := l.unserved[b.Name]; name != "" && c.caller.Tenant.MayUseBackend(b.Name) {
-			return errUnserved(b.Name, name)
+		switch {
+		case !c.caller.Tenant.MayUseBackend(b.Name):
+		case l.unserved[b.Name] != "":
+			return errUnserved(b.Name, l.unserved[b.Name])
+		case l.awaitsModels(b):
+			return fault.New(fault.NotFound, "The model backend %q lists no models. A platform administrator must load one "+
+				"there, or choose another with 'agentos models tier'.", b.Name).With("param", "model")
 		}
 	}
 	return nil

@@ -39,12 +39,17 @@ func (l *listing) confine(t *tenancy.Tenant, backends []Backend) []Backend {
 	return slices.DeleteFunc(slices.Clone(backends), tooFar)
 }
 
-// chatsAutomatically reports whether a backend has the chat model of an automatic tier. A backend whose
-// model has no successor counts too, or that loss would open the way to a service.
+// chatsAutomatically reports whether a backend has the chat model of an automatic tier. A backend that
+// lacks that model for now counts too, or the gap would open the way to a service.
 func (l *listing) chatsAutomatically(b Backend) bool {
 	automatic := func(m Info) bool { return chats(m) && !m.Placeholder && slices.ContainsFunc(m.Tiers, l.isAutomatic) }
 
-	return l.unserved[b.Name] != "" || slices.ContainsFunc(b.Models, automatic)
+	return l.unserved[b.Name] != "" || l.awaitsModels(b) || slices.ContainsFunc(b.Models, automatic)
+}
+
+// awaitsModels reports whether a backend is an own server that has yet to list any model.
+func (l *listing) awaitsModels(b Backend) bool {
+	return len(b.Models) == 0 && l.byName[b.Name].Hosting == OwnServer
 }
 
 func chats(m Info) bool { return slices.Contains(m.Capabilities, OpChat) }

@@ -155,8 +155,8 @@ func (w *worker) checkToolsExist(a *agent.Agent, defined []agent.Tool, entitled 
 	if slices.ContainsFunc(w.work.Journal, func(e event.Envelope) bool { return e.Type == event.StepStarted }) {
 		return nil
 	}
-	return fault.New(fault.NotFound, "There is no tool %s; add the tool, or remove it from the agent's tool_ids.",
-		fault.Enumerate(missing)).With("reason", unknownTool)
+	return fault.New(fault.NotFound, "There is no tool %s; add the tool, or remove it from the agent's tool_ids. "+
+		"A server has no tools until its first login, or until its worker has started.", fault.Enumerate(missing)).With("reason", unknownTool)
 }
 
 // overshares reports whether a's calls of t would give a partner's run memory that it may not share.

@@ -22,12 +22,18 @@ func (c *Client) RetryRun(ctx context.Context, r *Run) (*Run, error) {
 	return request[Run](ctx, c.keyed(), create, "run")
 }
 
+// defaultTimeoutMS is the timeout that a forwarded run shows if its request had none.
+const defaultTimeoutMS = 180_000
+
 // Request returns the request that creates another run like r, with the same restrictions on its tools,
 // cost and data. r has to come from GetRun, because lists leave these out.
 func (r *Run) Request() RunCreate {
 	req := RunCreate{
 		Context: r.Context, Tooling: r.Tooling, Options: new(r.Options),
 		OutputSchema: r.OutputSchema, PolicyContext: r.PolicyContext,
+	}
+	if r.Placement.Phase != "" && r.Options.TimeoutMS == defaultTimeoutMS { // the executor has decided, and is to again
+		req.Options.TimeoutMS = 0
 	}
 	if r.Input != nil {
 		req.Input = *r.Input

@@ -156,6 +156,19 @@ func TestOwnServer_NamedService(t *testing.T) {
 	}
 }
 
+// An own server that has no model yet leads neither to a service nor to the test model.
+func TestOwnServer_WithoutModels(t *testing.T) {
+	t.Parallel()
+	d, hosted := harness.Up(t, suite.Binary(t)), vendors.Start(t, "mistral")
+	user := harness.NewTenant(t, d.Admin(t), nil)
+	startRetiring(t).put(t, user, "vllm", "")
+	commandsOf(t, d)("", putArgs(t, "hosted", hosted, "--tenant", user.ID)...)
+
+	if got := answerOf(t, user.Client, "tier:fast", "Hello."); !strings.Contains(got, "lists no models") {
+		t.Errorf("got %q, want a refusal that names the cause", got)
+	}
+}
+
 // The memory of runs goes to the embedding model only when a search by meaning reads its namespace.
 func TestMemory_EmbeddedOnDemand(t *testing.T) {
 	t.Parallel()

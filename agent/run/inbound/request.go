@@ -1,6 +1,7 @@
 package inbound
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent"
@@ -8,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -50,6 +52,13 @@ func (c *Commands) applyRules(r storage.Reader, in *Inbound, o *run.RunOptions) 
 	}
 
 	in.boundOptions(o, defaults)
+
+	// The timeout of a child run is only what is left of a default, and so isn't the whole time.
+	inheritsDefault := in.DefaultDeadline && a.Given&(run.GivenTimeout|run.GivenWait) == run.GivenTimeout
+	if inheritsDefault && feature.SafeDefaults.Require(r) == nil {
+		mostMS := run.DefaultPersonWait.Milliseconds()
+		a.PersonWaitMS = min(mostMS, *cmp.Or(defaults.MaxWaitMS, &mostMS))
+	}
 
 	if in.Offer != nil && in.Offer.Stream { // an answer that breaks a schema is withheld, which is known only at its end
 		in.Offer.Stream = len(own.OutputSchema) == 0 && state.JSONMember(state.JSONMember(a.Record, "request"), "output_schema") == nil

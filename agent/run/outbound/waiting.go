@@ -70,8 +70,11 @@ func followWait(tx storage.Tx, st *state.State, f *run.Forwarding, t event.Type,
 		return beginWait(tx, st, f, body, at)
 	case t == event.ToolCallDecided || t == event.ToolCallAnswered || t == event.ToolCallCompleted:
 		goesOn, err := followCall(tx, st, t, body, at)
-		if err != nil || !goesOn {
+		if err != nil {
 			return err
+		}
+		if !goesOn {
+			return st.FollowPersonWait(tx)
 		}
 	case t != event.RunStarted:
 		return nil
@@ -111,6 +114,9 @@ func beginWait(tx storage.Tx, st *state.State, f *run.Forwarding, body []byte, a
 	if st.HasCalls = true; st.Phase() != state.AwaitingCalls { // otherwise only the calls have changed
 		f.WaitingSinceMS = at.UnixMilli()
 		st.Park(state.AwaitingCalls, tx.Now())
+	}
+	if err := st.FollowPersonWait(tx); err != nil {
+		return err
 	}
 	if w.Deadline != nil {
 		f.ExecutorDeadlineMS = w.Deadline.UnixMilli()

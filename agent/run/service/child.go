@@ -199,12 +199,19 @@ func (a *CreateArgs) inherit(parent *state.State, nowMS int64) {
 		a.Options.MaxWaitMS = max(parent.MaxWaitMS-parent.WaitedMS, 0)
 		a.PersonWaitMS = parent.PersonWaitMS
 	}
-	if a.Forwarding != nil && a.Forwarding.MayWait() { // the executor knows only max_wait_ms
-		a.Options.MaxWaitMS += parent.PersonWaitMS
+	if a.Forwarding == nil {
+		return
 	}
-	if a.Forwarding != nil {
-		a.Forwarding.Given = a.Given
+
+	// An executor adds its own time for people to a default deadline. For a longer one, it has to be asked.
+	hasLongerTimeout := parent.DeadlineMS-parent.WaitedMS-parent.CreatedMS > run.DefaultTimeoutMS
+	if hasLongerTimeout {
+		a.Options.MaxWaitMS += a.PersonWaitMS
+	} else if a.PersonWaitMS > 0 {
+		a.Given &^= run.GivenWait
+		a.Options.MaxWaitMS = 0
 	}
+	a.Forwarding.Given = a.Given
 }
 
 // ChildOptions are what a tool of kind agent says about the runs that its calls create.

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -139,6 +140,9 @@ func (c *Commands) evalCreate(tx storage.Tx, a CreateArgs) (created, error) {
 	}
 	if a.Key != "" {
 		tx.Set(a.Key, []byte(a.Hash+a.RunID))
+	}
+	if err := a.releaseEarlierEvent(tx); err != nil {
+		return created{}, err
 	}
 	if err := st.KeepFiles(tx, a.Files); err != nil {
 		return created{}, err
@@ -290,11 +294,28 @@ func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (_ run.RunOptions, err
 		return run.RunOptions{}, err
 	}
 
-	waitIsSet := a.Given&(run.GivenTimeout|run.GivenWait) != 0 || defaults.MaxWaitMS != nil
-	if !waitIsSet && feature.SafeDefaults.Require(r) == nil {
+	if a.getsPersonWait(r, defaults) {
 		a.PersonWaitMS = run.DefaultPersonWait.Milliseconds()
 	}
 	return a.Given.Complete(a.Options, defaults), nil
+}
+
+// getsPersonWait reports whether run.DefaultPersonWait applies. A retry or a resumption repeats the timeout
+// of its source, which doesn't make that timeout the whole time.
+func (a *CreateArgs) getsPersonWait(r storage.Reader, defaults agent.RunDefaults) bool {
+	if a.Given&run.GivenWait != 0 || defaults.MaxWaitMS != nil {
+		return false
+	}
+	if a.Given&run.GivenTimeout == 0 {
+		return feature.SafeDefaults.Require(r) == nil
+	}
+
+	sourceID := cmp.Or(a.ResumeOf, a.Retries)
+	if sourceID == "" {
+		return false
+	}
+	source, err := state.ReadState(r, state.KeysOf(a.TenantID, sourceID))
+	return err == nil && source.PersonWaitMS > 0
 }
 
 // runDefaults returns the defaults of the run's agent, or none if this cluster doesn't have it.

@@ -31,3 +31,25 @@ func (s *Service) RunOfEvent(ctx context.Context, tenantID, eventKey string) (ru
 	})
 	return runID, err
 }
+
+// releaseEarlierEvent takes the key out of the record of the run that a succeeds. That run is of another
+// event, so the new run must not count as its retry, which would keep it from being resumed.
+func (a *CreateArgs) releaseEarlierEvent(tx storage.Tx) error {
+	if a.Succeeds == "" {
+		return nil
+	}
+
+	k := state.KeysOf(a.TenantID, a.Succeeds)
+	rec, err := state.ReadRecord(tx, k)
+	if state.Unreadable(err) { // it may have been deleted meanwhile
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	rec.Key = ""
+	raw, err := storage.Encode(rec)
+	tx.Set(k.RecordKey(), raw)
+	return err
+}

@@ -43,7 +43,9 @@ func TestLifecycle_WaitingForPeople(t *testing.T) {
 		define(1, "agt_sold", `{}`, "tool.child")
 		m.sell(1, 0, "agt_sold")
 		define(0, "agt_buying", `{}`, "tool.agt_sold")
+		define(0, "agt_patient", `{"timeout_ms":240000}`, "tool.agt_sold")
 
+		askChild := delegate("tool.child", ask)
 		cases := []struct {
 			name, agentID, text string
 			options             client.RunOptions
@@ -56,6 +58,9 @@ func TestLifecycle_WaitingForPeople(t *testing.T) {
 			{name: "a bought run after a timer", agentID: "agt_sold", text: sleep("5") + "\n" + ask, want: "completed"},
 			{name: "a bought run's child", agentID: "agt_sold", text: delegate("tool.child", ask), want: "completed"},
 			{name: "a bought tool", agentID: "agt_buying", text: delegate("tool.agt_sold", ask), want: "completed"},
+			{name: "a bought tool's child", agentID: "agt_buying", text: delegate("tool.agt_sold", askChild), want: "completed"},
+			{name: "a patient agent's bought tool", agentID: "agt_patient", text: delegate("tool.agt_sold", ask), want: "completed"},
+			{name: "a bought tool's timer", agentID: "agt_buying", text: delegate("tool.agt_sold", sleep("200")), want: "failed"},
 			{name: "a timer", agentID: "agt_own", text: sleep("200"), want: "failed"},
 			{name: "a timer after a question", agentID: "agt_own", text: ask + "\n" + sleep("200"), want: "failed"},
 			{name: "a child's timer", agentID: "agt_own", text: delegate("tool.child", sleep("200")), want: "failed"},
@@ -68,7 +73,18 @@ func TestLifecycle_WaitingForPeople(t *testing.T) {
 			runIDs[i] = m.create(0, c.agentID, c.text, c.options)
 		}
 
+		canceled := m.create(0, "agt_own", ask, client.RunOptions{})
+		<-time.After(time.Second)
+		_, err := m.tenants[0].CancelRun(m.w.ctx(), canceled)
+		m.w.must(err)
+		retry, err := m.tenants[0].RetryRun(m.w.ctx(), m.get(0, canceled))
+		m.w.must(err)
+
 		<-time.After(6 * time.Minute)
+		if r := m.get(0, retry.ID); r.Final() {
+			m.w.t.Errorf("a retry: got %s (%s), want it to wait", r.Status, toJSON(r.Error))
+		}
+
 		first := m.get(0, runIDs[0])
 		if first.Waiting == nil || first.Waiting.Deadline.Sub(first.CreatedAt).Truncate(time.Hour) != 24*time.Hour {
 			m.w.t.Errorf("got %s, want a run that waits for 24 hours", toJSON(first))

@@ -81,12 +81,20 @@ func (st *State) DescendantCalls(r storage.Reader, in *InboundRecord) (found []l
 }
 
 // OpenDescendantCalls returns those of DescendantCalls that are announced, and a digest of them, which is "" if
-// there are none.
+// there are none, and no run below waits for one of this organisation's people. That wait moves the deadline.
 func (st *State) OpenDescendantCalls(r storage.Reader, in *InboundRecord) (open []liftedCall, digest string, err error) {
 	open, err = st.DescendantCalls(r, in)
 	open = slices.DeleteFunc(open, func(c liftedCall) bool { return !c.announced(&in.Origin) })
 	for i := range open {
 		digest = run.Hash(digest, open[i].Alias())
+	}
+	if err != nil || digest != "" || st.PersonWaitMS == 0 || !st.HasChildren {
+		return open, digest, err
+	}
+
+	waits, err := st.childWaitsForPerson(r)
+	if waits {
+		digest = "person"
 	}
 	return open, digest, err
 }
@@ -98,12 +106,6 @@ func (st *State) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, &w); err != nil {
 		return nil, fault.Invalid("events", "The payload of the run.waiting event is malformed.").Because(err)
 	}
-
-	w.Deadline = new(TimeOf(st.HardDeadline()))
-	if slices.ContainsFunc(w.Calls, mayNeedPerson) { // the origin must not give up before this node does
-		w.Deadline = new(TimeOf(st.LatestDeadline()))
-	}
-
 	in, err := ReadInbound(tx, st.Keys)
 	if err != nil {
 		return nil, err
@@ -112,6 +114,13 @@ func (st *State) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The wait for a person begins only when the run is parked, or checked.
+	w.Deadline = new(TimeOf(st.HardDeadline()))
+	if digest != "" || slices.ContainsFunc(w.Calls, func(c payload.WaitingCall) bool { return needsPerson(run.Needs(c.Needs)) }) {
+		w.Deadline = new(TimeOf(st.LatestDeadline()))
+	}
+
 	room := liftedRoom - len(body)
 	for _, c := range open {
 		size := len(c.Input) + liftedOverhead
@@ -135,11 +144,6 @@ func (st *State) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 		}
 	}
 	return payload.Encode(&w)
-}
-
-// mayNeedPerson reports whether a call waits for a person, or for a run that may come to do so.
-func mayNeedPerson(c payload.WaitingCall) bool {
-	return c.Needs != string(run.NeedsTimer) && c.Needs != string(run.NeedsResult)
 }
 
 // CallsChanged schedules LiftCalls for the peer's run above st, if there is one. The leader's task

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
 )
@@ -22,11 +24,24 @@ func (st *State) LatestDeadline() int64 {
 	return st.HardDeadline() + st.PersonWaitMS
 }
 
+// endWithoutPeopleMS is EndMS without the time that the present wait for a person has added.
+func (st *State) endWithoutPeopleMS() int64 {
+	if st.personSinceMS == 0 {
+		return st.EndMS()
+	}
+	return st.EndMS() - st.PersonWaitMS
+}
+
 // FollowPersonWait moves the end of a parked run if the run has begun or ceased to wait for a person.
 func (st *State) FollowPersonWait(tx storage.Tx) error {
 	changed, err := st.updatePersonWait(tx)
-	if err != nil || !changed || st.CancelMS != 0 {
+	if err != nil || !changed {
 		return err
+	}
+
+	hasOwnSchedule := st.CancelMS != 0 || st.Remote.ToPeer()
+	if hasOwnSchedule {
+		return nil
 	}
 	return st.ScheduleCheck(tx)
 }
@@ -44,6 +59,8 @@ func (st *State) updatePersonWait(tx storage.Tx) (changed bool, err error) {
 	return st.setPersonWait(tx, waits), nil
 }
 
+func needsPerson(needs run.Needs) bool { return needs == run.NeedsApproval || needs == run.NeedsAnswer }
+
 func (st *State) waitsForPerson(r storage.Reader) (bool, error) {
 	if st.Phase() != AwaitingCalls {
 		return false, nil
@@ -53,10 +70,20 @@ func (st *State) waitsForPerson(r storage.Reader) (bool, error) {
 		return false, err
 	}
 
+	waits := slices.ContainsFunc(calls, func(c *CallRecord) bool { return needsPerson(c.Needs) })
+	if waits || !st.HasChildren {
+		return waits, nil
+	}
+	return st.childWaitsForPerson(r)
+}
+
+func (st *State) childWaitsForPerson(r storage.Reader) (bool, error) {
+	calls, err := st.OpenCalls(r)
+	if err != nil {
+		return false, err
+	}
+
 	for _, c := range calls {
-		if c.Needs == run.NeedsApproval || c.Needs == run.NeedsAnswer {
-			return true, nil
-		}
 		if c.ChildRunID == "" {
 			continue
 		}

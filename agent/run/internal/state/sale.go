@@ -174,9 +174,10 @@ func (st *State) canceledBy(s *Sale) bool { return strings.HasSuffix(st.CancelBy
 
 // canceledAtDeadline reports whether the run was canceled in its last second. A broker's run that times
 // out cancels its child, and the fee must not depend on whether that or the child's own timeout comes first.
+// A buyer that can't see that the run waits for a person cancels it at the deadline without that wait.
 func (st *State) canceledAtDeadline() bool {
 	const marginMS = 1000
-	return cmp.Or(st.CancelMS, st.CompletedMS) >= st.EndMS()-marginMS
+	return cmp.Or(st.CancelMS, st.CompletedMS) >= st.endWithoutPeopleMS()-marginMS
 }
 
 // SaleCharge returns the charge of a priced run whose sale has been booked.

@@ -16,7 +16,6 @@ import (
 
 func callsCommand(a *cli.App) *cobra.Command {
 	var f client.CallFilter
-	soon := false // a run ends soon that nobody has told to wait
 	calls := cli.Listing[client.OpenCall]{
 		Role: cli.RoleUser, Plural: "calls", From: func(c *client.Client) *client.List[client.OpenCall] { return c.Calls(f) },
 		Heads: []string{"run", "call", "tool", "needs", "requested", "until", "approver", "organisation", "user", "input"},
@@ -28,7 +27,6 @@ func callsCommand(a *cli.App) *cobra.Command {
 			if until == nil {
 				until = v.Until
 			}
-			soon = soon || v.Until == nil && until != nil && time.Until(*until) < 10*time.Minute
 			if v.Refused != nil {
 				a.Say("the last outcome for %s was refused: %s", cli.Escape(v.ID), cli.Escape(v.Refused.Message))
 			}
@@ -38,11 +36,6 @@ func callsCommand(a *cli.App) *cobra.Command {
 				approver = "a second person"
 			}
 			t.Row(v.RunID, v.ID, toolName(v.ToolID), v.Needs, v.RequestedAt, until, approver, organization, user, input)
-		},
-		Footer: func() {
-			if soon {
-				a.Say("waiting runs can time out; to allow a longer wait: agentos runs create --max-wait 24h")
-			}
 		},
 	}
 	list := calls.Command(a, &cobra.Command{
