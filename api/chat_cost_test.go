@@ -96,7 +96,7 @@ func TestServer_ChatPassesStringsThrough(t *testing.T) {
 		`{"role":"user","content":[{"type":"text","text":"*a\/b"}]},{"role":"user","content":"*\ud83d"},`+
 		`{"role":"user","content":"*ann\u0040mail.org"}]}`, "*", long)))
 	got := strings.ReplaceAll(string(<-received), long, "*")
-	for _, want := range []string{`"*caf\u00e9"`, `"*a\/b"`, "\"*\uFFFD\"", `"*[REDACTED:email]"`} {
+	for _, want := range []string{`"*caf\u00e9"`, `"*a\/b"`, "\"*\uFFFD\"", `"*[EMAIL_`} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the backend didn't get %s: %s", want, got)
 		}

@@ -29,7 +29,10 @@ func TestChat_Files(t *testing.T) {
 	pdf := upload("a.pdf", "%PDF-1.7")
 
 	a := c.want(200, ask(c.secret, image, text, pdf, `{"type":"text","text":"Look."}`))
-	want := `[REDACTED:email]\n\nLook.\n[image.png, image/png, 10 bytes]\n[a.pdf, application/pdf, 8 bytes]`
+	want := `ann@example.com\n\nLook.\n[image.png, image/png, 10 bytes]\n[a.pdf, application/pdf, 8 bytes]`
+	if got := a.Header.Get("X-AgentOS-Policy"); got != "redacted" {
+		t.Errorf("got the decision %q, want that the file's text is redacted", got)
+	}
 	if !strings.Contains(string(a.raw), want) || !strings.HasSuffix(a.Header.Get("X-AgentOS-Ignored-Fields"), "image_url.detail") {
 		t.Errorf("%v %s", a.Header, a.raw)
 	}

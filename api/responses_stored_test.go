@@ -104,6 +104,7 @@ func TestResponses_Growth(t *testing.T) {
 func TestResponses_Policy(t *testing.T) {
 	t.Parallel()
 	c := newResponsesClient(t)
+	c.admin(200, "PATCH", "/v1/admin/tenants/tnt_a", `{"tenant_update":{"default_policy_id":"pol_default"}}`)
 	const address = "ann@example.com"
 	encoded := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 	r := c.respond(`"instructions":%[1]q,"tools":[{"type":"function","name":"f","description":%[1]q}],"input":[
@@ -155,7 +156,7 @@ func TestResponses_DataClass(t *testing.T) {
 func TestResponses_OfAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newResponsesClient(t)
-		c.admin(200, "PUT", "/v1/policy/rulesets/pol_a", `{"ruleset":{"custom":[{"name":"ticket","pattern":"TCK-[0-9]{4}"}]}}`)
+		c.admin(200, "PUT", "/v1/policy/rulesets/pol_a", `{"ruleset":{"redact":[],"custom":[{"name":"ticket","pattern":"TCK-[0-9]{4}"}]}}`)
 		c.admin(201, "PUT", "/v1/agents/agt_desk",
 			`{"agent":{"name":"desk","model_ref":"builtin/echo-1","policy_id":"pol_a","run_retention_ms":60000}}`)
 		ask := func(members string, args ...any) *response {

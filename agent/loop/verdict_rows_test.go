@@ -224,6 +224,7 @@ func toolRows() []verdictRow {
 		{"a login for nobody", undelivered(like(fault.Conflict, "reason", "personal_login")), verdicts{"free", "", "", ""}},
 		{"the run's data class", blocked("data_classification"), verdicts{"counted", "", "", ""}},
 		{"the run's region", blocked("region"), verdicts{"counted", "", "", ""}},
+		{"a redacted argument", blocked(payload.ReasonRedactedArgument), verdicts{"counted", "", "", ""}},
 		{"an approval expires", undelivered(fault.ApprovalExpired()), verdicts{"free", "", "", ""}},
 	}
 }

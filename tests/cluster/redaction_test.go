@@ -184,6 +184,7 @@ func (c *crm) clientTools(t *testing.T) {
 			c.modelRef(), stream, text))
 	}
 	const arguments = `{"content":"author = \"` + customerAddress + `\"\n"}`
+	c.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+c.ID, `{"tenant_update":{"default_policy_id":"pol_default"}}`)
 	marked := chat("write "+arguments, false)
 	if !strings.Contains(marked.Str("choices.0.message.tool_calls.0.function.arguments"), "[REDACTED:email]") ||
 		marked.Str("policy_outcome.reasons.1") != "tool_call_redacted" {

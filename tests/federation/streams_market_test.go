@@ -49,7 +49,7 @@ func newStreamMarket(t *testing.T, buyerBinary, sellerBinary string) *streamMark
 	define(m.buyer, localWriter, "pol_default")
 	define(m.buyer, reversibleWriter, "pol_reversible")
 	for agentID, journal := range map[string]string{withheldWriter: "withheld", fullWriter: "full", restoredWriter: "withheld"} {
-		define(m.seller, agentID, "pol_default")
+		define(m.seller, agentID, "")
 		m.add(t, true, agentID, "--per-run", "0.001", "--stream", "--journal", journal)
 	}
 

@@ -175,6 +175,7 @@ func TestTools_ArgumentsStream(t *testing.T) {
 			}
 			events(w, slices.Concat([]string{blockDelta("partial_json", `-mail.de"}`), blockStop}, claudeEnd("tool_use"))...)
 		}, "m")
+		s.Want(t, 200, "PATCH", "/v1/admin/tenants/"+s.ID, `{"tenant_update":{"default_policy_id":"pol_default"}}`) // it scans answers
 		stream, err := s.TryStream("POST", path, fmt.Sprintf(`{"model":"%s/m","stream":true,%s}`, s.name, members))
 		if err != nil {
 			t.Fatal(err)

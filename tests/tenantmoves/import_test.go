@@ -110,7 +110,7 @@ func TestImport_All(t *testing.T) {
 
 	loose := old.site.newTenant(t)
 	loose.writesNothing(t, func() {
-		loose.importFrom(t, dir, 5, "--all").says("is pol_default, but must be the export's, pol_strict")
+		loose.importFrom(t, dir, 5, "--all").says("is pol_reversible, but must be the export's, pol_strict")
 	})
 
 	n := old.site.newTenant(t, `"default_policy_id":"pol_strict"`)

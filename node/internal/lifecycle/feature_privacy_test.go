@@ -44,6 +44,7 @@ var _ = register(feature{
 func protectRoutes(w *world) {
 	for _, o := range w.orgs {
 		_, err := o.admin.PutRuleset(w.ctx(), "pol_outbound", client.Ruleset{
+			Redact: []string{},
 			Deny:   []client.Expression{{Name: "denied", Pattern: deniedChannel}},
 			Custom: []client.Expression{{Name: "redacted", Pattern: redactedChannel}},
 			Files:  "allow",

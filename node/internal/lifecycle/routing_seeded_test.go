@@ -86,7 +86,7 @@ func newSeededRouting(m *routingMarket, action string) *seededRouting {
 
 	// The sellers' own rulesets must not hide what has reached them.
 	for _, seller := range []*party{s.globex, s.initech, s.umbrella} {
-		_, err := seller.PutRuleset(m.w.ctx(), "pol_open", client.Ruleset{})
+		_, err := seller.PutRuleset(m.w.ctx(), "pol_open", client.Ruleset{Redact: []string{}})
 		m.w.must(err)
 		_, err = seller.org.operator.UpdateTenant(m.w.ctx(), seller.tenantID, client.TenantUpdate{DefaultPolicyID: client.Some("pol_open")})
 		m.w.must(err)

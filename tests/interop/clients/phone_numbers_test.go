@@ -21,7 +21,7 @@ for region in sorted(p.SUPPORTED_REGIONS):
                 print(text)
 `
 
-// After a label, the default ruleset hides every digit of the national formats of all regions.
+// After a label, pol_default hides every digit of the national formats of all regions.
 //
 // Requirements: B4.
 func TestPhoneNumbers(t *testing.T) {
@@ -32,6 +32,7 @@ func TestPhoneNumbers(t *testing.T) {
 	}
 
 	tn := suite.Tenant(t, nil)
+	tn.Want(t, 200, "PATCH", "/v1/admin/tenants/"+tn.ID, `{"tenant_update":{"default_policy_id":"pol_default"}}`) // the echo shows marks
 	out, err := python(t.Context(), t, phoneExamples, tn.Client).CombinedOutput()
 	examples := strings.Split(strings.TrimSpace(string(out)), "\n")
 	if err != nil || len(examples) != 472 {
