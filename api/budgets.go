@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/internal/impact"
-	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
@@ -28,16 +27,6 @@ func (c *call) budgetWarnings(b *budget.Budget) []string {
 		return []string{"There is no agent " + b.ID + "; the budget has no effect until the agent is created."}
 	}
 	return c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfBudget(b) })
-}
-
-// capWarnings warns of the offers whose caps are large for the budgets of a peering's grants.
-func (c *call) capWarnings(p *registry.Peering) (found []string) {
-	offers, _ := c.s.o.Seller.Published(c.ctx(), storage.Read{}, *p, false) // a warning is no reason to fail
-	for _, o := range offers {
-		grant, _ := p.Export(o.TenantID)
-		found = append(found, impact.OfGrant(&grant, o.AgentID, o.At(time.Now()).Terms)...)
-	}
-	return found
 }
 
 // putBudget returns only when no call can begin in an earlier block, where the budget would miss it.

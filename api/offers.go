@@ -10,7 +10,6 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/internal/impact"
 	"github.com/nexixai/agentos/api/internal/offerhealth"
 	"github.com/nexixai/agentos/internal/fault"
@@ -56,7 +55,7 @@ func (c *call) addOffer() error {
 	published := publishedOffer{Listed: added.Offer}
 	if a, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{MinIndex: index}, added.Offer.TenantID, added.Offer.AgentID); err == nil {
 		published.Description = a.Description
-		added.Warnings = slices.Concat(added.Warnings, c.offerWarnings(&added.Offer, a), c.exceptionWarnings(a))
+		added.Warnings = slices.Concat(added.Warnings, c.offerWarnings(&added.Offer, a))
 	}
 
 	members := append([]member{{"offer", published}}, warnings(added.Warnings)...)
@@ -76,28 +75,9 @@ func (c *call) offerWarnings(o *offer.Listed, a *agent.Agent) []string {
 	defer func() { c.auth = own }()
 
 	found := c.impactWarnings(o.TenantID, func(k *impact.Checker) []string {
-		return slices.Concat(k.OfOffer(o.Offer), k.OfCap(&o.Offer), k.OfPrice(&o.Offer, a))
+		return slices.Concat(k.OfOffer(o.Offer), k.OfPrice(&o.Offer, a))
 	})
 	return append(c.agentWarnings(a), found...)
-}
-
-// exceptionWarnings warns of the outside agents that a calls, and whose exceptions may reach a buyer.
-func (c *call) exceptionWarnings(a *agent.Agent) (out []string) {
-	toolIDs := a.ToolIDs
-	if a.OnlyTool != "" {
-		toolIDs = []string{a.OnlyTool}
-	}
-
-	for _, toolID := range toolIDs {
-		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, a.TenantID, toolID)
-		if err != nil || t.Card == nil || tool.A2AConfigOf(t).FailedIsCrash {
-			continue
-		}
-		out = append(out, fmt.Sprintf(
-			"If a task of %s fails, the buyer may read its text, which can be an exception with your secrets, and pay for the run. "+
-				"To prevent that, set config.failed_is_crash (agents connect --failed-is-crash).", toolID))
-	}
-	return out
 }
 
 // tokenPriceWarnings warns of the offers that charge only for tokens of a, which has none. It tells

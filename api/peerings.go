@@ -200,7 +200,7 @@ func (c *call) putExports() error {
 	}
 	c.index = index
 	c.edition(p.UpdatedAt)
-	notes := slices.Concat(c.missingAgentWarnings(p.Exports), c.capWarnings(p), c.omittedAgentWarnings(p))
+	notes := slices.Concat(c.missingAgentWarnings(p.Exports), c.omittedAgentWarnings(p))
 	return c.reply(http.StatusOK, append([]member{{"exports", p.Exports}, {"peering", p}}, warnings(notes)...)...)
 }
 

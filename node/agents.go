@@ -167,6 +167,10 @@ func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp
 func (n *Node) openOutsideAgents(withOAuth func(*agent.Tool) (tool.Doer, error)) *tool.A2A {
 	kind := &tool.A2A{Client: n.w.serverClient, Files: file.AnyType{Service: n.w.files}}
 	kind.OAuth = withOAuth
+	kind.TrustsFailures = func() bool {
+		members := n.cluster.members.Load()
+		return members != nil && !feature.SafeDefaults.In(members.StoreVersion())
+	}
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
 		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
 	}

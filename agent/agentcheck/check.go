@@ -68,13 +68,12 @@ func (k Checker) Check(ctx context.Context, r Request) (*Report, error) {
 
 	c := &check{Checker: k, Request: r, config: tool.A2AConfigOf(r.Tool)}
 	c.report.Recommended = []string{}
-	c.report.Description = cardtext.ForAgent(r.Tool.Description, r.Tool.Card.Description, r.Tool.Card.Skills)
+	c.report.Description = cardtext.ForAgent(r.Tool.Description, r.Tool.Card.Name, r.Tool.Card.Description, r.Tool.Card.Skills)
 
 	ctx = a2a.WithUnknownMetadata(ctx, &c.unknown)
 	c.converse(ctx)
 	c.tryOwnMessage(ctx)
 	c.reviewMetadata()
-	c.reviewSettings()
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -216,19 +215,6 @@ func (c *check) reviewMetadata() {
 
 	c.report.warn("The parts of an answer differ in metadata that the node doesn't know: " + strings.Join(listed, ", ") + ". " +
 		"A buyer reads all of these parts. If some are reasoning or a tool's call or result, stop the agent from sending them.")
-}
-
-// reviewSettings adds the findings that need no message.
-func (c *check) reviewSettings() {
-	card := c.Tool.Card
-	if c.report.Description != "" && c.Tool.Description == cardtext.ForTool(card.Description, card.Skills) {
-		c.report.warn("The tool has the description of the agent's card, where some frameworks put the system prompt. " +
-			"If buyers must not read it, set your own.")
-	}
-
-	if !c.config.FailedIsCrash {
-		c.report.warn("A buyer may read the text of a failed task, which can be an exception, and pay for the run.", "failed_is_crash")
-	}
 }
 
 func (c *check) newCodeWord() string {

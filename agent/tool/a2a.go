@@ -31,6 +31,9 @@ type A2A struct {
 	// Files, if set, lets messages and results have files. ScreenFile, if set, is like Screen for those.
 	Files      A2AFiles
 	ScreenFile func(ctx context.Context, tenantID, agentID, fileID string) error
+	// TrustsFailures reports whether an omitted failed_is_crash means false, as it does in a store
+	// without feature.SafeDefaults. It may be nil.
+	TrustsFailures func() bool
 }
 
 var _ Kind = (*A2A)(nil)
@@ -357,7 +360,7 @@ func (c *a2aCall) send(ctx context.Context, m a2a.Message, idempotent bool, exch
 func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage, error) {
 	if task.State == a2a.Completed && task.Withheld {
 		return nil, fault.New(fault.Unavailable,
-			"The remote A2A agent ended with the results of several tools and no answer; a buyer gets none of them. %s",
+			"The remote A2A agent completed its task without an answer; a buyer gets none of its reasoning or tool results. %s",
 			CheckFirst).Unknown()
 	}
 

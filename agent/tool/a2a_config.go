@@ -37,7 +37,8 @@ type A2AConfig struct {
 	// PerCallUSD is what each call counts against limits and budgets.
 	PerCallUSD float64 `json:"per_call_usd,omitempty"`
 	// FailedIsCrash makes every failed task the seller's failure, whose text a buyer doesn't get.
-	FailedIsCrash bool `json:"failed_is_crash,omitempty"`
+	// Nil means true, unless A2A.TrustsFailures says otherwise.
+	FailedIsCrash *bool `json:"failed_is_crash,omitempty"`
 	// ShareMemory omits the resourceId by which an agent keeps the memories of buyers apart.
 	ShareMemory bool `json:"share_memory,omitempty"`
 	// Stateless gives each turn a new context, and so the transcript of its conversation.
@@ -122,7 +123,7 @@ func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 
 	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: quote}
 	o.Credentials = credentials
-	o.FailedIsCrash = c.FailedIsCrash
+	o.FailedIsCrash = k.failedIsCrash(&c)
 	o.OAuth = c.OAuth != nil
 	if c.CardKey == "" {
 		return o, nil
@@ -131,6 +132,13 @@ func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 		return o, fault.Invalid("tool.config.card_key", "card_key is invalid: %v.", err)
 	}
 	return o, nil
+}
+
+func (k *A2A) failedIsCrash(c *A2AConfig) bool {
+	if c.FailedIsCrash != nil {
+		return *c.FailedIsCrash
+	}
+	return k.TrustsFailures == nil || !k.TrustsFailures()
 }
 
 // CheckPolicy returns fault.PolicyBlocked if t is an outside agent that must not get a run's data.

@@ -19,7 +19,8 @@ type BudgetRule struct {
 	UpdatedAt  time.Time `json:"updated_at,omitzero"`
 
 	// LowerCap lowers the cap of a bought run to the rest of the budget, instead of refusing the run.
-	LowerCap bool `json:"lower_cap,omitempty"`
+	// Nil means true.
+	LowerCap *bool `json:"lower_cap,omitempty"`
 	// MaxConcurrentRuns limits the runs of a principal or a buyer. To limit only those, leave MaxCostUSD
 	// and Window empty; the node then reports NoWindow.
 	MaxConcurrentRuns *int64 `json:"max_concurrent_runs,omitempty"`

@@ -105,7 +105,8 @@ type NewOffer struct {
 	KeepGrant bool `json:"keep_grant,omitempty"`
 	// Listed puts the agent's name on this organisation's card; nil keeps what an existing offer says.
 	Listed *bool `json:"listed,omitempty"`
-	// FixedSchema makes answers also fit the agent's own output schema; nil keeps what an existing offer says.
+	// FixedSchema makes answers also fit the agent's own output schema; nil keeps what an existing
+	// offer says, and means true in a new one.
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
 	// FollowRetention lets a customer's runs of the agent get the seller's retention period; nil
 	// keeps what an existing offer says.

@@ -73,7 +73,8 @@ type GrantBudget struct {
 	MaxCostUSD float64 `json:"max_cost_usd"`
 	Window     string  `json:"window"` // minute, hour, day or month
 	// LowerCap lowers the cap of a priced run to the rest of the budget, instead of refusing the run.
-	LowerCap bool `json:"lower_cap,omitempty"`
+	// Nil means true.
+	LowerCap *bool `json:"lower_cap,omitempty"`
 }
 
 // GrantBudgetStatus is the budget of one exported grant in its current window.

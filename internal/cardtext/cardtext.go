@@ -1,6 +1,6 @@
-// Package cardtext makes descriptions from the card of an outside agent. A tool's description lists the
-// card's skills, which help a model to choose. Frameworks fill those with an agent's tools and
-// instructions, so an agent's description, which buyers read, leaves them out.
+// Package cardtext makes descriptions from the card of an outside agent. A tool's description has the
+// card's description and skills, which help a model to choose. Frameworks fill those with an agent's tools
+// and instructions, so an agent's description, which buyers read, has neither.
 package cardtext
 
 import (
@@ -23,10 +23,10 @@ func ForTool(description string, skills []string) string {
 }
 
 // ForAgent returns the description of an agent that stands for a tool. That is the tool's own
-// description, or the card's if the tool's was made by ForTool.
-func ForAgent(ofTool, description string, skills []string) string {
+// description, or the card's name if the tool's was made by ForTool.
+func ForAgent(ofTool, name, description string, skills []string) string {
 	if ofTool != ForTool(description, skills) {
 		return ofTool
 	}
-	return ForTool(description, nil)
+	return ForTool(name, nil)
 }

@@ -52,6 +52,17 @@ func readVersion(r storage.Reader) (version int, stored bool, err error) {
 // In reports whether a store of the given version has the feature.
 func (f Feature) In(storeVersion int) bool { return storeVersion >= int(f) }
 
+// IsOn returns the value of a stored option whose omission means true in a store with the feature, and
+// false in an older one. A store without a version has every feature.
+func (f Feature) IsOn(r storage.Reader, option *bool) (bool, error) {
+	if option != nil {
+		return *option, nil
+	}
+
+	now, stored, err := readVersion(r)
+	return f.In(now) || !stored, err
+}
+
 // Require returns nil if the feature may be used. Otherwise it returns fault.UnsupportedCapability,
 // and the message names the members to upgrade first, or says how to finalise the upgrade. A store
 // with neither a version nor members belongs to no cluster, and has every feature.

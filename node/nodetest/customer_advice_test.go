@@ -36,11 +36,14 @@ func TestCustomers_Advice(t *testing.T) {
 
 	t.Run("second offer without a price", func(t *testing.T) {
 		s.put(t, "agt_second", "")
-		s.offerAgain(t, smith, "agt_second", false)
-		s.wantWarning(t, "tnt_smith pays nothing, because the offer has no price", true)
+		unpriced := client.NewOffer{AgentID: "agt_second", CustomerID: smith.tenantID}
+		_, err := s.AddOffer(t.Context(), unpriced)
+		if !fault.Is(err, fault.InvalidRequest) || !strings.Contains(err.Error(), "--per-run 0") {
+			t.Errorf("got %v, want invalid_request that names --per-run 0", err)
+		}
 
 		s.offerAgain(t, smith, "agt_second", false)
-		s.wantWarning(t, "pays nothing", false)
+		result(s.AddOffer(t.Context(), unpriced))(t) // an existing offer keeps its terms
 	})
 
 	t.Run("raised price", func(t *testing.T) {

@@ -27,7 +27,8 @@ func newShop(t *testing.T, configure ...func(*node.Options)) *shop {
 // addCustomer offers an agent to a new customer, with a full journal.
 func (s *shop) addCustomer(t *testing.T, customerID, agentID string) trader {
 	t.Helper()
-	_, access, err := s.AddCustomerOffer(t.Context(), client.NewOffer{AgentID: agentID, CustomerID: customerID, Journal: "full"})
+	offer := client.NewOffer{AgentID: agentID, CustomerID: customerID, Journal: "full", Terms: &client.Terms{}}
+	_, access, err := s.AddCustomerOffer(t.Context(), offer)
 	if err != nil {
 		t.Fatal(err)
 	}

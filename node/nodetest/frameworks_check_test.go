@@ -37,7 +37,7 @@ func TestFrameworks_Check(t *testing.T) {
 		"on purpose": {echo: &a2aserver.Echo{Memory: a2aserver.ByResource}, options: `,"share_memory":true`, finding: shared},
 	} {
 		s.url = c.echo.Start(t)
-		s.connect(t, client.Tool{SendCaller: c.sendCaller}, `,"failed_is_crash":true,"per_call_usd":1`+c.options)
+		s.connect(t, client.Tool{SendCaller: c.sendCaller}, `,"per_call_usd":1`+c.options)
 		report := result(s.seller.seller.CheckTool(t.Context(), "tool.shop"))(t)
 
 		findings := jsonOf(t, report.Findings)
@@ -72,12 +72,12 @@ func TestFrameworks_CheckSteps(t *testing.T) {
 		if first := report.Steps[0]; first.Answer+first.Question != want || sellersSecrets.MatchString(jsonOf(t, report)) {
 			t.Errorf("%s: got %s, want %q and none of the seller's secrets", tasks, jsonOf(t, report), want)
 		}
-		if want := []string{"failed_is_crash"}; !slices.Equal(report.Recommended, want) {
-			t.Errorf("%s: got the settings %q, want %q", tasks, report.Recommended, want)
+		if len(report.Recommended) > 0 {
+			t.Errorf("%s: got the settings %q, want none", tasks, report.Recommended)
 		}
 	}
 
-	for options, buyerReads := range map[string]bool{"": true, `,"failed_is_crash":true`: false} {
+	for options, buyerReads := range map[string]bool{"": false, `,"failed_is_crash":false`: true} {
 		steps := check("unknown-exception", options).Steps
 		if len(steps) != 1 || steps[0].Error == nil {
 			t.Fatalf("got the steps %s, want one error", jsonOf(t, steps))

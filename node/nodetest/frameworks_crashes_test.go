@@ -9,12 +9,15 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-// A framework's crash is free, and only the seller reads the exception. An agent's own explanation of
-// a failure reaches the buyer, who pays.
+// Even with failed_is_crash off, a framework's crash is free, and only the seller reads the exception.
+// An agent's own explanation of a failure then reaches the buyer, who pays.
 //
 // Requirements: P10, P11.
 func TestFrameworks_Crashes(t *testing.T) {
 	forEachSale(t, func(t *testing.T, s *frameworkSale) {
+		config := fmt.Sprintf(`{"url":%q,"max_data_classification":"internal","failed_is_crash":false}`, s.remote.URL)
+		result(s.seller.PutTool(t.Context(), "tool.shop", client.Tool{Kind: "a2a", Config: json.RawMessage(config)}))(t)
+
 		crashes := map[string]string{ // with a part of the exception
 			"adk-exception":                "hunter2",
 			"working adk-exception":        "hunter2",
@@ -53,14 +56,11 @@ func TestFrameworks_Crashes(t *testing.T) {
 	})
 }
 
-// With failed_is_crash, the exception of an unknown framework is free and hidden too. A rejection still explains.
+// By default, the exception of an unknown framework is free and hidden too. A rejection still explains.
 //
 // Requirements: P10, P11.
 func TestFrameworks_FailedIsCrash(t *testing.T) {
 	forEachSale(t, func(t *testing.T, s *frameworkSale) {
-		config := fmt.Sprintf(`{"url":%q,"max_data_classification":"internal","failed_is_crash":true}`, s.remote.URL)
-		result(s.seller.PutTool(t.Context(), "tool.shop", client.Tool{Kind: "a2a", Config: json.RawMessage(config)}))(t)
-
 		crashed := orderAll(t, s, map[string]bool{"unknown-exception": true, "working unknown-exception": true})
 		rejected := s.order(t, frameworkAgent, input("rejected-with-thought"))
 

@@ -17,7 +17,7 @@ func TestFrameworks_TimestampAndClosingMessage(t *testing.T) {
 	})
 }
 
-// Frameworks list an agent's tools as the skills of its card, so an offer must not repeat those.
+// Frameworks list an agent's tools and instructions in its card, so an offer repeats only the card's name.
 //
 // Requirements: P10.
 func TestFrameworks_Description(t *testing.T) {
@@ -25,7 +25,7 @@ func TestFrameworks_Description(t *testing.T) {
 	s := newFrameworkSale(t, "1.0", "peer", "withheld")
 
 	entry := result(s.buyer.GetCatalogEntry(t.Context(), "globex", frameworkAgent))(t)
-	if got := jsonOf(t, entry); entry.Details.Description != "Sells lamps." || sellersSecrets.MatchString(got) {
-		t.Errorf("got the offer %s, want only the card's description", got)
+	if got := jsonOf(t, entry); entry.Details.Description != "shop" || sellersSecrets.MatchString(got) {
+		t.Errorf("got the offer %s, want only the card's name", got)
 	}
 }

@@ -31,7 +31,7 @@ func newEchoSale(t *testing.T, echo *a2aserver.Echo) *echoSale {
 	}
 	s.connect(t, client.Tool{}, "")
 
-	offer := client.NewOffer{AgentID: frameworkAgent, ToolID: "tool.shop"}
+	offer := client.NewOffer{AgentID: frameworkAgent, ToolID: "tool.shop", Terms: &client.Terms{}}
 	s.peer.sell(t, offer)
 
 	offer.CustomerID = "tnt_customer"

@@ -1,14 +1,13 @@
 package nodetest_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
 
-// A seller learns which description an offer publishes, and that buyers may read exceptions.
+// An offer publishes the seller's description or the card's name, but never the card's description.
 //
 // Requirements: P10, P11.
 func TestFrameworks_Published(t *testing.T) {
@@ -19,24 +18,17 @@ func TestFrameworks_Published(t *testing.T) {
 	ofTool := client.NewOffer{Organization: "acme", AgentID: frameworkAgent, ToolID: "tool.shop"}
 	ofCaller := client.NewOffer{Organization: "acme", AgentID: "agt_desk"}
 	for _, c := range []struct {
-		offer                      client.NewOffer
-		description, options, want string
-		warns                      bool
+		offer             client.NewOffer
+		description, want string
 	}{
-		{offer: ofTool, want: "Repeats its prompt.", warns: true},
-		{offer: ofCaller, want: "Calls the shop.", warns: true},
-		{offer: ofTool, description: "Sells lamps.", options: `,"failed_is_crash":true`, want: "Sells lamps."},
+		{offer: ofTool, want: "Travel"},
+		{offer: ofCaller, want: "Calls the shop."},
+		{offer: ofTool, description: "Sells lamps.", want: "Sells lamps."},
 	} {
-		s.connect(t, client.Tool{Description: c.description}, c.options)
+		s.connect(t, client.Tool{Description: c.description}, "")
 
-		var answer client.Answer
-		seller := s.seller.seller.With(client.Call{TenantID: tenant, Answer: &answer})
-		o := result(seller.AddOffer(t.Context(), c.offer))(t)
-
-		warned := strings.Contains(strings.Join(answer.Warnings(), " "), "--failed-is-crash")
-		if o.Description != c.want || warned != c.warns {
-			t.Errorf("got the description %q and the warnings %q, want %q and a warning: %v",
-				o.Description, answer.Warnings(), c.want, c.warns)
+		if o := result(s.seller.seller.AddOffer(t.Context(), c.offer))(t); o.Description != c.want {
+			t.Errorf("got the description %q, want %q", o.Description, c.want)
 		}
 	}
 }

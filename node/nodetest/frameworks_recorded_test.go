@@ -1,15 +1,9 @@
 package nodetest_test
 
-import (
-	"encoding/json"
-	"fmt"
-	"testing"
-
-	"github.com/nexixai/agentos/api/client"
-)
+import "testing"
 
 // Recorded tasks of LangGraph, Agent Framework and Mastra give the buyer the answer or the question and
-// nothing else. With failed_is_crash, which the check recommends, their exceptions are hidden and free.
+// nothing else. Their exceptions are hidden and free.
 //
 // Requirements: P10, P11.
 func TestFrameworks_Recorded(t *testing.T) {
@@ -29,9 +23,6 @@ func TestFrameworks_Recorded(t *testing.T) {
 	}
 
 	forEachSale(t, func(t *testing.T, s *frameworkSale) {
-		config := fmt.Sprintf(`{"url":%q,"max_data_classification":"internal","failed_is_crash":true}`, s.remote.URL)
-		result(s.seller.PutTool(t.Context(), "tool.shop", client.Tool{Kind: "a2a", Config: json.RawMessage(config)}))(t)
-
 		answered := orderAll(t, s, answers)
 		asking := orderAll(t, s, questions)
 		crashed := orderAll(t, s, crashes)

@@ -162,13 +162,17 @@ func TestFrameworks_Answers(t *testing.T) {
 			"file-beside-call":         {text: lampPrice, withFile: true},
 			"adk-skip-summary":         {text: `{"id":"call_a911ae9ed186","name":"quiet","response":{"price":10}}`},
 			"last-result":              {text: `{"id":"c2","name":"quiet","response":{"price":10}}`},
-			"result-then-thought":      {},
+			"thought-artifact":         {text: lampPrice},
+			"result-artifact":          {text: lampPrice},
+			"no-content":               {},
 		}
 		runIDs := orderAll(t, s, cases)
 		onlyFile := s.order(t, frameworkAgent, input("file-and-result"))
 		rejected := s.order(t, frameworkAgent, input("rejected-with-thought"))
 		canceled := s.order(t, frameworkAgent, input("canceled-at-call"))
-		unanswered := s.order(t, frameworkAgent, input("parallel-results"))
+		unanswered := orderAll(t, s, map[string]bool{
+			"parallel-results": true, "result-then-thought": true, "only-thought-artifact": true, "only-thought-message": true,
+		})
 
 		for name, want := range cases {
 			r := s.finish(t, name, runIDs[name], soldFee)
@@ -183,8 +187,10 @@ func TestFrameworks_Answers(t *testing.T) {
 		s.finish(t, "only a file", onlyFile, soldFee)
 		s.finish(t, "canceled", canceled, 0)
 
-		if r := s.finish(t, "parallel results", unanswered, 0); r.Error == nil || r.Error.Code != "dependency_unavailable" {
-			t.Errorf("got the output %+v and the error %+v, want dependency_unavailable", r.Output, r.Error)
+		for name, runID := range unanswered {
+			if r := s.finish(t, name, runID, 0); r.Error == nil || r.Error.Code != "dependency_unavailable" {
+				t.Errorf("%s: got the output %+v and the error %+v, want dependency_unavailable", name, r.Output, r.Error)
+			}
 		}
 
 		r := s.finish(t, "rejected", rejected, soldFee)

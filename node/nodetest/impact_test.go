@@ -98,7 +98,7 @@ func TestImpact_Schema(t *testing.T) {
 
 	const worker = `"kind":"worker","config":{"queue":"forms"},`
 	s.put(t, "tool.form", worker+`"input_schema":{"type":"object","required":["old"]}`)
-	result(s.AddOffer(t.Context(), client.NewOffer{ToolID: "tool.form", CustomerID: "tnt_c1"}))(t)
+	result(s.AddOffer(t.Context(), client.NewOffer{ToolID: "tool.form", CustomerID: "tnt_c1", Terms: &client.Terms{}}))(t)
 	s.put(t, "tool.form", worker+`"input_schema":{"type":"object","required":["new"]}`)
 	s.wantWarning(t, outdated, true)
 }
@@ -161,11 +161,17 @@ func TestImpact_TenantRetention(t *testing.T) {
 		result(0, s.send(t, "PATCH", "/v1/admin/tenants/"+tenant, `{"tenant_update":{%s}}`, members))(t)
 	}
 
-	s.addCustomer(t, "tnt_c1", "agt_sold")
+	addKeeper := func(customerID string) {
+		t.Helper()
+		result(0, s.send(t, "POST", "/v1/federation/offers",
+			`{"offer":{"agent_id":"agt_sold","customer_id":%q,"terms":{},"follow_retention":false}}`, customerID))(t)
+	}
+
+	addKeeper("tnt_c1")
 	update(`"run_retention_ms":86400000`)
 	s.wantWarning(t, "agt_sold to globex/tnt_c1: the customer's tenant keeps inputs and answers", true)
 
-	s.addCustomer(t, "tnt_c2", "agt_sold") // it begins with the seller's period
+	addKeeper("tnt_c2") // it begins with the seller's period
 	update(`"run_retention_ms":86400000`)
 	s.wantWarning(t, "tnt_c2", false)
 	update(`"run_retention_ms":1000`)

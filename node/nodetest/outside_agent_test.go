@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
@@ -65,25 +66,18 @@ func TestOutsideAgent_OutputSchema(t *testing.T) {
 	}
 }
 
-// An agent that asks no model has no tokens, so token prices alone give it away. The seller is warned
-// whether the offer or the agent changes last.
+// An agent that asks no model has no tokens, so token prices alone give it away. Such an offer is
+// refused, and the seller is warned if the agent changes later.
 //
 // Requirements: P10.
 func TestOutsideAgent_TokenPrices(t *testing.T) {
 	t.Parallel()
 	m := newOutsideMarket(t)
-	wantWarning := func(name string, want bool, method, path string, body any) {
-		t.Helper()
-		answer := result(m.seller.Do(t.Context(), client.Request{Method: method, Path: path, Body: body}))(t)
-		if got := strings.Contains(strings.Join(answer.Warnings(), "\n"), "only token prices"); got != want {
-			t.Errorf("%s: got the warnings %q, want one about token prices: %v", name, answer.Warnings(), want)
-		}
-	}
 	tokens, withFee := &client.Terms{PerMillionOutputUSD: 15}, &client.Terms{PerRunUSD: 0.02, PerMillionOutputUSD: 15}
 	for _, c := range []struct {
 		name  string
 		offer client.NewOffer
-		warns bool
+		fails bool
 	}{
 		{"free", client.NewOffer{ToolID: outsideTool}, false},
 		{"token prices", client.NewOffer{ToolID: outsideTool, Terms: tokens}, true},
@@ -92,8 +86,15 @@ func TestOutsideAgent_TokenPrices(t *testing.T) {
 		{"a model", client.NewOffer{AgentID: "agt_model", ModelRef: "builtin/echo-1", Terms: tokens}, false},
 	} {
 		c.offer.Organization = "acme"
-		wantWarning(c.name, c.warns, "POST", "/v1/federation/offers", map[string]client.NewOffer{"offer": c.offer})
+		_, err := m.seller.AddOffer(t.Context(), c.offer)
+		refused := fault.Is(err, fault.InvalidRequest) && strings.Contains(err.Error(), "--per-run")
+		if refused != c.fails || (err != nil) != c.fails {
+			t.Errorf("%s: got the error %v, want one that names --per-run: %v", c.name, err, c.fails)
+		}
 	}
 	changed := map[string]client.Agent{"agent": {OnlyTool: outsideTool}}
-	wantWarning("the agent loses its model", true, "PUT", "/v1/agents/agt_model", changed)
+	answer := result(m.seller.Do(t.Context(), client.Request{Method: "PUT", Path: "/v1/agents/agt_model", Body: changed}))(t)
+	if got := strings.Join(answer.Warnings(), "\n"); !strings.Contains(got, "only token prices") {
+		t.Errorf("the agent has lost its model: got the warnings %q, want one about token prices", got)
+	}
 }

@@ -115,15 +115,17 @@ func (r *resale) fixesSchema(t *testing.T) {
 	}
 	r.seller.put(t, "agt_check", `"output_schema":`+schema)
 	r.seller.sell(t, r.buyer, "agt_check", subcontracts, client.OfferUse{})
+	wantStatus("agt_check", anyObject, more, "failed")
+	result(0, r.seller.offer(t, r.buyer, "agt_check", `"fixed_schema":false`))(t)
+	result(0, r.seller.offer(t, r.buyer, "agt_check", subcontracts))(t) // which keeps it
 	wantStatus("agt_check", anyObject, more, "completed")
 	result(0, r.seller.offer(t, r.buyer, "agt_check", `"fixed_schema":true`))(t)
-	result(0, r.seller.offer(t, r.buyer, "agt_check", subcontracts))(t) // which keeps it
 	wantStatus("agt_check", anyObject, more, "failed")
 	wantStatus("agt_check", anyObject, fits, "completed")
 	wantStatus("agt_check", `{"required":["other"]}`, fits, "failed")
 
 	r.seller.put(t, "agt_priced", `"output_schema":`+schema)
-	r.seller.sell(t, r.buyer, "agt_priced", `"fixed_schema":true,"terms":{"per_run_usd":0.1}`, client.OfferUse{})
+	r.seller.sell(t, r.buyer, "agt_priced", `"terms":{"per_run_usd":0.1}`, client.OfferUse{})
 	misfit := input("/say " + more)
 	misfit.OutputSchema = json.RawMessage(anyObject)
 	if line := (&market{buyer: r.buyer.Client}).signedLine(t, r.buyer.run(t, "agt_priced", misfit).ID); line.CostUSD != 0 {
@@ -138,7 +140,7 @@ func (r *resale) fixesSchema(t *testing.T) {
 
 	// The arguments of a client's tool would be an answer that no schema binds.
 	r.seller.put(t, "agt_tools", recordedModel+`,"output_schema":`+schema)
-	r.seller.sell(t, r.buyer, "agt_tools", `"fixed_schema":true`, client.OfferUse{})
+	r.seller.sell(t, r.buyer, "agt_tools", `"terms":{}`, client.OfferUse{})
 	r.buyer.run(t, "agt_tools", input("hi"))
 	r.backend.first.Store(nil)
 	err := r.buyer.send(t, "POST", "/v1/chat/completions", // fails, because the backend's answer is no JSON

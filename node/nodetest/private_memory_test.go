@@ -22,7 +22,7 @@ func wantMemory(t *testing.T, buyer trader, want bool) {
 // offerAgain puts an offer to the customer, and returns it.
 func (s *shop) offerAgain(t *testing.T, customer trader, agentID string, shareMemory bool) *client.Offer {
 	t.Helper()
-	offer := client.NewOffer{AgentID: agentID, CustomerID: customer.tenantID, ShareMemory: shareMemory}
+	offer := client.NewOffer{AgentID: agentID, CustomerID: customer.tenantID, ShareMemory: shareMemory, Terms: &client.Terms{}}
 	return result(s.AddOffer(t.Context(), offer))(t)
 }
 

@@ -223,33 +223,30 @@ func TestReservedBudget_DirectCalls(t *testing.T) {
 // tokenPrice has the default cap of one dollar.
 var tokenPrice = client.Terms{PerMillionInputUSD: 6, PerMillionOutputUSD: 30}
 
-// Without lower_cap, a grant's budget of one cap admits one run, and says why. With it, runs go on
+// With lower_cap off, a grant's budget of one cap admits one run, and says why. By default, runs go on
 // until no answer is affordable.
 //
 // Requirements: B6.
 func TestLowerCap_Grant(t *testing.T) {
 	t.Parallel()
-	const warning = "reserves its cap of $1.00"
 	s, _ := newHeldShop(t)
-	customer := s.sellAsked(t, "tnt_c1", tokenPrice, &client.GrantBudget{MaxCostUSD: 1, Window: "month"})
-	s.wantWarning(t, warning, true)
+	customer := s.sellAsked(t, "tnt_c1", tokenPrice, &client.GrantBudget{MaxCostUSD: 1, Window: "month", LowerCap: new(false)})
 
+	// Putting the offer and the grant again keeps the option off.
 	offer := result(s.AddOffer(t.Context(), client.NewOffer{AgentID: askedAgent, CustomerID: "tnt_c1"}))(t)
 	result(s.PutExports(t.Context(), offer.PeeringID, result(s.GetPeering(t.Context(), offer.PeeringID))(t).Exports))(t)
-	s.wantWarning(t, warning, true)
 
 	customer.ask(t, askedAgent, "hi")
 	wantRunError(t, customer.run(t, askedAgent, input("hi")), fault.QuotaExceeded, "must reserve its whole cap")
 
-	s.sellAsked(t, "tnt_c1", tokenPrice, &client.GrantBudget{MaxCostUSD: 1, Window: "month", LowerCap: true})
-	s.wantWarning(t, "its cap", false)
+	s.sellAsked(t, "tnt_c1", tokenPrice, &client.GrantBudget{MaxCostUSD: 1, Window: "month"})
 	runIDs := customer.start(t, 2, "hi")
 	customer.wantCompleted(t, runIDs...)
 	if line := (&market{buyer: customer.Client}).signedLine(t, runIDs[1]); line.State != "agreed" {
 		t.Errorf("got the line %+v, want an agreed one", line)
 	}
 
-	s.sellAsked(t, "tnt_c1", tokenPrice, &client.GrantBudget{MaxCostUSD: 0.005, Window: "month", LowerCap: true})
+	s.sellAsked(t, "tnt_c1", tokenPrice, &client.GrantBudget{MaxCostUSD: 0.005, Window: "month"})
 	wantRunError(t, customer.run(t, askedAgent, input("hi")), fault.QuotaExceeded, "resets at")
 }
 
@@ -263,20 +260,12 @@ func TestLowerCap_BuyersStaff(t *testing.T) {
 	s.sellAsked(t, "tnt_c1", tokenPrice, nil)
 	ann := s.addMember(t, "tnt_c1", askedAgent)
 
-	staff := client.BudgetRule{Per: "principal", MaxCostUSD: 0.5, Window: "month"}
+	staff := client.BudgetRule{Per: "principal", MaxCostUSD: 0.5, Window: "month", LowerCap: new(false)}
 	s.putBudget(t, "tnt_c1", staff)
-	s.wantWarning(t, "reserves its cap of $1.00", true)
 	wantRunError(t, ann.run(t, askedAgent, input("hi")), fault.QuotaExceeded, "its whole cap of 1 USD")
 
-	// The warning doesn't depend on whether the budget or the price comes last.
-	s.sellAsked(t, "tnt_c1", tokenPrice, nil)
-	s.wantWarning(t, "left of the customer's budget principal", true)
-	result(s.adminOf(t, "tnt_c1").UseOffer(t.Context(), "globex", askedAgent, client.OfferUse{}))(t)
-	s.wantWarning(t, "left of the budget principal", true)
-
-	staff.LowerCap = true
+	staff.LowerCap = nil
 	s.putBudget(t, "tnt_c1", staff)
-	s.wantWarning(t, "its cap", false)
 	first := ann.start(t, 1, "HOLD")[0]
 	backend.awaitCalls(t, 1)
 	second := ann.start(t, 1, "hi")[0]
@@ -324,13 +313,13 @@ func TestLowerCap_LedgersAgree(t *testing.T) {
 		total += spent
 	}
 
-	offer.Budget = &client.GrantBudget{MaxCostUSD: usd, Window: "month", LowerCap: true}
+	offer.Budget = &client.GrantBudget{MaxCostUSD: usd, Window: "month"}
 	m.sell(t, offer)
 	useUp("grant's")
 
 	offer.Budget.MaxCostUSD = 100
 	m.sell(t, offer)
-	result(m.buyer.PutBudget(t.Context(), "staff", client.BudgetRule{Per: "principal", MaxCostUSD: usd, Window: "month", LowerCap: true}))(t)
+	result(m.buyer.PutBudget(t.Context(), "staff", client.BudgetRule{Per: "principal", MaxCostUSD: usd, Window: "month"}))(t)
 	useUp("buyer's")
 
 	for side, c := range map[string]*client.Client{"buyer": m.buyer, "seller": m.seller} {

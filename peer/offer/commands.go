@@ -80,13 +80,16 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if o, err = req.update(o, &p, tx.Now(), a.By); err != nil {
 		return done, err
 	}
+	if err := req.checkPrice(&p, offered, done.Created); err != nil {
+		return done, err
+	}
 	if err := req.checkRoom(o, &g, offered); err != nil {
 		return done, err
 	}
 	if err := o.InheritPrivateMemory(tx, &p); err != nil {
 		return done, err
 	}
-	if err := req.setRetention(tx, &p, o); err != nil {
+	if err := req.setRetention(tx, &p, o, done.KeyID != ""); err != nil {
 		return done, err
 	}
 	withheld := g.Withholds()
@@ -101,9 +104,6 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 			return done, err
 		}
 		done.Warnings = append(done.Warnings, warnings...)
-	}
-	if o.FixedSchema && len(offered.OutputSchema) == 0 {
-		done.Warnings = append(done.Warnings, fmt.Sprintf("fixed_schema has no effect until %s has an output_schema.", offered.ID))
 	}
 	if announced != nil && announced.Terms != *req.Terms {
 		done.Warnings = append(done.Warnings, fmt.Sprintf("This replaces the announced price of %s, which was to take effect at %s.",
@@ -120,7 +120,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 
 	granting := p
 	granting.Exports = []registry.Grant{g}
-	done.Offer = listed(*o, &granting, tx.Now())
+	done.Offer = listed(tx, *o, &granting, tx.Now())
 	return done, registry.PutOffer(tx, a.By, &p, o, g)
 }
 
@@ -157,7 +157,7 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 	if !exists {
 		o = &registry.Offer{
 			TenantID: r.TenantID, AgentID: r.AgentID, PeeringID: p.ID, Organization: p.Organization,
-			PartnerTenantID: r.PartnerTenantID, CreatedAt: now,
+			PartnerTenantID: r.PartnerTenantID, FixedSchema: new(true), CreatedAt: now,
 		}
 		o.ID = o.OfferID()
 	}
@@ -167,9 +167,7 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 	o.Conditions, o.UpdatedAt = o.At(now), now
 	o.Journal = cmp.Or(r.Journal, o.Journal, registry.JournalWithheld)
 	o.KeepGrant = o.KeepGrant || r.KeepGrant
-	if r.FixedSchema != nil {
-		o.FixedSchema = *r.FixedSchema
-	}
+	o.FixedSchema = cmp.Or(r.FixedSchema, o.FixedSchema)
 	if r.Stream != nil {
 		o.Stream = *r.Stream
 	}

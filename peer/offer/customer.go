@@ -128,8 +128,10 @@ func (a *addArgs) setPseudonymous(tx storage.Tx, p *registry.Peering, o *registr
 	return nil
 }
 
-// setRetention applies follow_retention to the offer, and to its customer.
-func (r *Request) setRetention(tx storage.Tx, p *registry.Peering, o *registry.Offer) error {
+// setRetention applies follow_retention to the offer, and to its customer. It is on by default only for a
+// new customer, because it would delete the runs of an existing one.
+func (r *Request) setRetention(tx storage.Tx, p *registry.Peering, o *registry.Offer, newCustomer bool) error {
+	o.FollowRetention = o.FollowRetention || newCustomer
 	if r.FollowRetention != nil {
 		o.FollowRetention = *r.FollowRetention
 	}
@@ -168,11 +170,6 @@ func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer
 	const warning = "The customer's runs %s until it accepts the new terms in the console, " +
 		"or with POST /v1/federation/catalog/%s/%s:use."
 	switch accepted := target.TermsAt(tx.Now()); {
-	case done.KeyID != "" && !o.Terms.Priced():
-		done.Warnings = append(done.Warnings, "The new customer "+o.PartnerTenantID+" pays nothing, because the offer has no price.")
-	case done.Created && !o.Terms.Priced():
-		done.Warnings = append(done.Warnings,
-			fmt.Sprintf("For %s, the customer %s pays nothing, because the offer has no price.", a.ID, o.PartnerTenantID))
 	case o.Terms.Exceeds(accepted):
 		done.Warnings = append(done.Warnings, fmt.Sprintf(warning, "are refused", o.Organization, a.ID))
 	case o.Terms.Subcontracts && !accepted.Subcontracts:

@@ -46,7 +46,7 @@ type Request struct {
 	KeepGrant     bool     `json:"keep_grant"`
 	// EndSharing withdraws the consent of an earlier ShareMemory, whose false means to keep it.
 	EndSharing bool `json:"end_sharing,omitempty"`
-	// FollowRetention is nil to keep the offer's.
+	// FollowRetention is nil to keep the offer's. It is then true if the offer creates its customer.
 	FollowRetention *bool `json:"follow_retention,omitempty"`
 	// Listed, FixedSchema and Stream are nil to keep the offer's.
 	Listed      *bool `json:"listed,omitempty"`
@@ -60,7 +60,7 @@ type Request struct {
 type Budget struct {
 	MaxCostUSD *float64 `json:"max_cost_usd"`
 	Window     string   `json:"window"`
-	LowerCap   bool     `json:"lower_cap,omitempty"`
+	LowerCap   *bool    `json:"lower_cap,omitempty"`
 }
 
 // validateCosts checks the limits that r sets in the grant.
@@ -110,6 +110,9 @@ func (r *Request) normalize() error {
 			return fault.Invalid("offer."+f[0], "%s must be 1 to %d characters of [A-Za-z0-9._-].", f[0], id.MaxLen)
 		}
 	}
+	if r.Budget != nil && r.Budget.LowerCap == nil {
+		r.Budget = &Budget{MaxCostUSD: r.Budget.MaxCostUSD, Window: r.Budget.Window, LowerCap: new(true)}
+	}
 	if err := r.validateCosts(); err != nil || r.Terms == nil {
 		return err
 	}
@@ -146,10 +149,13 @@ type Listed struct {
 	Pseudonymous bool `json:"pseudonymous,omitempty"`
 }
 
-// listed returns o with the terms and the journal that are in effect under p.
-func listed(o registry.Offer, p *registry.Peering, now time.Time) Listed {
+// listed returns o with the terms, the journal and the rule for schemas that are in effect under p.
+func listed(r storage.Reader, o registry.Offer, p *registry.Peering, now time.Time) Listed {
 	l := Listed{Offer: o, Granted: o.GrantedBy(p), Pseudonymous: p.Pseudonymous}
 	l.Conditions = o.At(now)
+	if fixed, err := o.FixesSchema(r); err == nil {
+		l.FixedSchema = &fixed
+	}
 	if p.TrustDomain != "" {
 		l.BoundPartner = caller.PartnerValue(p.TrustDomain, o.PartnerTenantID)
 	}
@@ -240,7 +246,7 @@ func (s *Seller) agentFor(ctx context.Context, req *Request) (*agent.Agent, erro
 	}
 	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.CallerSchema(), t.ID
 	if t.Card != nil {
-		a.Description = cardtext.ForAgent(t.Description, t.Card.Description, t.Card.Skills)
+		a.Description = cardtext.ForAgent(t.Description, t.Card.Name, t.Card.Description, t.Card.Skills)
 	}
 	return a, nil
 }
@@ -260,7 +266,7 @@ func (s *Seller) List(ctx context.Context, read storage.Read, tenantID string) (
 				p, _ := registry.GetPeering(r, o.PeeringID) // one that can't be read grants nothing
 				peerings[o.PeeringID] = &p
 			}
-			list = append(list, listed(o, peerings[o.PeeringID], time.Now()))
+			list = append(list, listed(r, o, peerings[o.PeeringID], time.Now()))
 		}
 		return err
 	})
@@ -322,7 +328,7 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 			p, err = registry.GetPeering(r, p.ID)
 		}
 		for i := 0; i < len(offers) && err == nil; i++ {
-			o := listed(offers[i], &p, time.Now())
+			o := listed(r, offers[i], &p, time.Now())
 			tenant, noTenant := tenancy.GetTenant(r, o.TenantID)
 			a, noAgent := s.commands.agents.Agent(r, o.TenantID, o.AgentID)
 			if !o.Granted || noTenant != nil || tenant.Status != tenancy.Active || noAgent != nil || a.Status == agent.Inactive {
@@ -383,6 +389,21 @@ func (s *Seller) Titles(ctx context.Context) (titles []string, err error) {
 	})
 	slices.Sort(titles)
 	return slices.Compact(titles), err
+}
+
+// checkPrice refuses an offer that would earn nothing by an oversight.
+func (r *Request) checkPrice(p *registry.Peering, a *agent.Agent, isNew bool) error {
+	onlyTokens := r.Terms.Priced() && r.Terms.Fee == 0
+
+	switch {
+	case isNew && p.Local.Customer && r.Terms == nil:
+		return fault.Invalid("offer.terms",
+			"A new offer to a customer must have a price in offer.terms (--per-run). To make it free, use --per-run 0.")
+	case onlyTokens && a.OnlyTool != "":
+		return fault.Invalid("offer.terms.per_run_usd",
+			"The offer must have a price per run (--per-run): %s calls no model, so token prices earn nothing.", a.ID)
+	}
+	return nil
 }
 
 // checkRoom refuses new terms, or a new limit of the grant, under which every run would fail.

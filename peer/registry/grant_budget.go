@@ -104,7 +104,11 @@ func (p *Peering) ExhaustedBudgets(r storage.Reader, offers []OfferSummary, now 
 		if err != nil {
 			return nil, err
 		}
-		if fault.Is(spend.Check(*g.Budget(), g.smallestReservation(offers, now)), fault.QuotaExceeded) {
+		lowersCap, err := g.Budget().LowersCap(r)
+		if err != nil {
+			return nil, err
+		}
+		if fault.Is(spend.Check(*g.Budget(), g.smallestReservation(offers, lowersCap, now)), fault.QuotaExceeded) {
 			list = append(list, ExhaustedBudget{TenantID: g.TenantID, ResetsAt: spend.Status(*g.Budget()).ResetsAt})
 		}
 	}
@@ -113,7 +117,7 @@ func (p *Peering) ExhaustedBudgets(r storage.Reader, offers []OfferSummary, now 
 
 // smallestReservation returns the least that a run without a limit of its own reserves in the
 // grant's budget, in nano-dollars.
-func (g *Grant) smallestReservation(offers []OfferSummary, now time.Time) int64 {
+func (g *Grant) smallestReservation(offers []OfferSummary, lowersCap bool, now time.Time) int64 {
 	most := quota.NUSD(g.Budget().MaxCostUSD)
 	unpriced := most / quota.RunsPerBudget
 	if perRun := g.MaxRunCost(); perRun != nil {
@@ -122,7 +126,7 @@ func (g *Grant) smallestReservation(offers []OfferSummary, now time.Time) int64 
 	var reservations []int64
 	for i := range offers {
 		if terms := offers[i].At(now).Terms; offers[i].TenantID == g.TenantID && terms.Priced() {
-			reservations = append(reservations, g.LeastReservation(&terms))
+			reservations = append(reservations, g.leastReservation(&terms, lowersCap))
 		}
 	}
 	if g.Agents == nil || len(g.Agents) > len(reservations) || len(reservations) == 0 {
@@ -131,11 +135,11 @@ func (g *Grant) smallestReservation(offers []OfferSummary, now time.Time) int64 
 	return slices.Min(reservations)
 }
 
-// LeastReservation returns what must be left of the grant's budget for a priced run without a limit
+// leastReservation returns what must be left of the grant's budget for a priced run without a limit
 // of its own, in nano-dollars.
-func (g *Grant) LeastReservation(terms *negotiation.Terms) int64 {
+func (g *Grant) leastReservation(terms *negotiation.Terms, lowersCap bool) int64 {
 	least := min(int64(terms.Cap), quota.NUSD(g.Budget().MaxCostUSD))
-	if g.Budget().LowerCap {
+	if lowersCap {
 		least = negotiation.LeastCap(terms)
 	}
 	if perRun := g.MaxRunCost(); perRun != nil {

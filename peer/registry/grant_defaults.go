@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // AllAgents stands for every agent of the tenant in a grant that an operator gives. Such a grant is
@@ -36,6 +37,8 @@ func (p *Peering) complete(g *Grant, agentsField string) error {
 		g.Scopes = base.Scopes
 	}
 
+	g.completeBudget(base.Budget())
+
 	needsAgents := isNew && slices.Contains(g.Scopes, tenancy.RunsCreate)
 	switch {
 	case g.Agents == nil && needsAgents:
@@ -50,4 +53,19 @@ func (p *Peering) complete(g *Grant, agentsField string) error {
 		return fault.Invalid(agentsField, "\"agents\" (--agents) must be either '*' or a list of agent ids, not both.")
 	}
 	return nil
+}
+
+// completeBudget turns lower_cap on if it is omitted, unless the budget is the stored one, which may be nil.
+func (g *Grant) completeBudget(stored *quota.GrantBudget) {
+	b := g.Budget()
+	if b == nil || b.LowerCap != nil {
+		return
+	}
+	if stored != nil && *b == *stored {
+		return
+	}
+
+	quotas := *g.Quotas
+	quotas.Budget = &quota.GrantBudget{MaxCostUSD: b.MaxCostUSD, Window: b.Window, LowerCap: new(true)}
+	g.Quotas = &quotas
 }

@@ -93,8 +93,8 @@ func (o *Offer) audit(tx storage.Tx, by tenancy.By, action string) error {
 	if o.Stream {
 		details["stream"] = true
 	}
-	if o.FixedSchema {
-		details["fixed_schema"] = true
+	if o.FixedSchema != nil {
+		details["fixed_schema"] = *o.FixedSchema
 	}
 	if len(o.SharedNamespaces) > 0 {
 		details["shared_namespaces"] = o.SharedNamespaces

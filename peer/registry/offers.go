@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -31,8 +32,9 @@ type Offer struct {
 	Conditions
 	// Listed puts the agent's name on this organisation's card.
 	Listed bool `json:"listed,omitempty"`
-	// FixedSchema makes answers fit the agent's output schema, also if a run has its own.
-	FixedSchema bool `json:"fixed_schema,omitempty"`
+	// FixedSchema makes answers fit the agent's output schema, also if a run has its own. For
+	// nil, see FixesSchema.
+	FixedSchema *bool `json:"fixed_schema,omitempty"`
 	// Stream sends the text of answers while it is generated, also if the journal is withheld.
 	Stream bool `json:"stream,omitempty"`
 	// FollowRetention says that a customer's runs of the agent get the seller's retention period.
@@ -96,6 +98,11 @@ func (o *Offer) OfferID() string {
 
 func (o *Offer) key() string {
 	return tenancy.TenantKey(o.TenantID, "offers", o.AgentID, o.PeeringID, o.PartnerTenantID)
+}
+
+// FixesSchema reports whether answers must fit the agent's output schema.
+func (o *Offer) FixesSchema(r storage.Reader) (bool, error) {
+	return feature.SafeDefaults.IsOn(r, o.FixedSchema)
 }
 
 // SharesAnyNamespace reports whether o has a consent to share memory that names no namespaces yet.

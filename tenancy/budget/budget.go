@@ -30,7 +30,8 @@ type Budget struct {
 	MaxCostUSD *float64 `json:"max_cost_usd"` // a missing amount must not pass for zero
 	Window     string   `json:"window"`
 	// LowerCap lowers the cap of a bought run to the rest of the budget, instead of refusing the run.
-	LowerCap bool `json:"lower_cap,omitempty"`
+	// Nil means true in a store with feature.SafeDefaults.
+	LowerCap *bool `json:"lower_cap,omitempty"`
 	// MaxConcurrentRuns limits the slots of a principal or a buyer; nil means no limit.
 	MaxConcurrentRuns *int64    `json:"max_concurrent_runs,omitempty"`
 	CreatedAt         time.Time `json:"created_at"`
@@ -46,7 +47,7 @@ func (b *Budget) normalize() {
 	b.Window = cmp.Or(b.Window, noWindow)
 	if b.Window == noWindow {
 		b.MaxCostUSD = cmp.Or(b.MaxCostUSD, new(0.0))
-		b.LowerCap = false
+		b.LowerCap = nil
 	}
 }
 
@@ -117,8 +118,8 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putResult, error) {
 	if b.MaxConcurrentRuns != nil {
 		details["max_concurrent_runs"] = *b.MaxConcurrentRuns
 	}
-	if b.LowerCap {
-		details["lower_cap"] = true
+	if b.LowerCap != nil {
+		details["lower_cap"] = *b.LowerCap
 	}
 
 	created, err := c.table.Put(tx, a.By, b, details)
@@ -145,7 +146,7 @@ type limit struct {
 	BudgetID string `json:"budget_id"`
 	Window   string `json:"window"`
 	NUSD     int64  `json:"nusd"`
-	LowerCap bool   `json:"lower_cap,omitempty"`
+	LowerCap *bool  `json:"lower_cap,omitempty"`
 }
 
 func (l limit) sameWindow(o limit) bool { return l.Window == o.Window }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/internal/spending"
@@ -91,25 +92,38 @@ func (s Set) Check(nusd int64, patience spending.Patience) (spending.Verdict, er
 type Left struct {
 	// Unspent includes what is reserved, and Free doesn't.
 	Unspent, Free int64
-	// Cap is Unspent of only those budgets that lower the cap of a bought run.
-	Cap int64
 }
 
 // Left returns what is left of the budgets.
 func (s Set) Left() Left {
-	left := Left{Unspent: math.MaxInt64, Free: math.MaxInt64, Cap: math.MaxInt64}
+	left := Left{Unspent: math.MaxInt64, Free: math.MaxInt64}
 
 	for _, c := range s.counters {
 		for _, l := range c.limits {
 			balance := c.balance(l)
 			left.Unspent = min(left.Unspent, balance.Unspent())
 			left.Free = min(left.Free, balance.Free())
-			if l.LowerCap {
-				left.Cap = min(left.Cap, balance.Unspent())
-			}
 		}
 	}
 	return left
+}
+
+// Cap returns the least that is unspent of the budgets that lower the cap of a bought run.
+func (s Set) Cap(r storage.Reader) (int64, error) {
+	least := int64(math.MaxInt64)
+
+	for _, c := range s.counters {
+		for _, l := range c.limits {
+			lowers, err := feature.SafeDefaults.IsOn(r, l.LowerCap)
+			if err != nil {
+				return 0, err
+			}
+			if lowers {
+				least = min(least, c.balance(l).Unspent())
+			}
+		}
+	}
+	return least, nil
 }
 
 // Reserve reserves nusd in every budget, after Check has allowed it.

@@ -36,6 +36,10 @@ func New(o Options) *Service {
 
 // Put creates or replaces a budget, and reports whether it is new.
 func (s *Service) Put(ctx context.Context, by tenancy.Actor, b Budget) (*Budget, bool, uint64, error) {
+	if b.LowerCap == nil {
+		b.LowerCap = new(true)
+	}
+
 	got, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{by.ForTenant(), b})
 	return got.Budget, got.Created, index, err
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -89,6 +90,8 @@ func (a *applicable) exceeded(what string, limit, used, reserved any) error {
 type Left struct {
 	Cost                      budget.Left
 	UnspentTokens, FreeTokens int64
+	// Cap is Cost.Unspent of only those budgets that lower the cap of a bought run.
+	Cap int64
 }
 
 // ReadLeft returns what is left of all budgets that apply to a spender.
@@ -103,11 +106,22 @@ func ReadLeft(r storage.Reader, t *tenancy.Tenant, by budget.Spender, now time.T
 	}
 
 	left := Left{Cost: own.Left(), UnspentTokens: math.MaxInt64, FreeTokens: math.MaxInt64}
+	if left.Cap, err = own.Cap(r); err != nil {
+		return Left{}, err
+	}
+	tenantLowers, err := feature.SafeDefaults.IsOn(r, nil) // the tenant's budget has no such option
+	if err != nil {
+		return Left{}, err
+	}
+
 	for _, b := range budgets {
 		if b.Unit == "usd" {
 			cost := spending.Balance{Limit: NUSD(b.Limit), Spent: money.Round(b.Spent), Reserved: money.Round(b.Reserved)}
 			left.Cost.Unspent = min(left.Cost.Unspent, cost.Unspent())
 			left.Cost.Free = min(left.Cost.Free, cost.Free())
+			if tenantLowers {
+				left.Cap = min(left.Cap, cost.Unspent())
+			}
 			continue
 		}
 

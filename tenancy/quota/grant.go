@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/internal/spending"
@@ -76,7 +77,13 @@ type GrantBudget struct {
 	MaxCostUSD float64 `json:"max_cost_usd"`
 	Window     string  `json:"window"` // minute, hour, day or month
 	// LowerCap lowers the cap of a priced run to the rest of the budget, instead of refusing the run.
-	LowerCap bool `json:"lower_cap,omitempty"`
+	// Nil means true in a store with feature.SafeDefaults.
+	LowerCap *bool `json:"lower_cap,omitempty"`
+}
+
+// LowersCap reports whether LowerCap is on.
+func (b *GrantBudget) LowersCap(r storage.Reader) (bool, error) {
+	return feature.SafeDefaults.IsOn(r, b.LowerCap)
 }
 
 // ValidWindow reports whether name is a kind of budget window.

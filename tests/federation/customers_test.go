@@ -333,7 +333,8 @@ func (s *storefront) advice(t *testing.T) {
 	desk.Want(t, 200, "POST", "/v1/federation/catalog/acme/agt_legal:use", harness.JSON(`{"use":{"as_tool":"tool.legal"}}`))
 	desk.Want(t, 201, "PUT", "/v1/agents/agt_desk",
 		harness.JSON(`{"agent":{"name":"Desk","model_ref":"tier:fast","tool_ids":["tool.legal"]}}`))
-	wantTexts(t, s.cli(t, 0, "offers", "put", "agt_desk", "--tenant", desk.ID, "--to-customer", "tnt_desk"), "--subcontracts")
+	wantTexts(t, s.cli(t, 0, "offers", "put", "agt_desk", "--tenant", desk.ID, "--to-customer", "tnt_desk", "--per-run", "0"),
+		"--subcontracts")
 
 	c := s.seller.Customer(t, "tnt_advised")
 	failed := operate(t, s.Nodes[0], c.Key, 8, "runs", "create", "--agent", c.Agent, "--watch", "--max-steps", "2",

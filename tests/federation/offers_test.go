@@ -247,7 +247,7 @@ func offerGrants(t *testing.T, m *market) {
 		printed := strings.Join(strings.Fields(m.add(t, true, "agt_front", step[0])), " ")
 		mentions(t, printed, "shared memory "+step[1])
 	}
-	mentions(t, m.add(t, true, "agt_front", "--share-memory=false", "--fixed-schema"), "fixed schema", "has an output_schema")
+	mentions(t, m.add(t, true, "agt_front", "--share-memory=false", "--fixed-schema=false"), "replaces the agent's")
 }
 
 func offerTools(t *testing.T, m *market) {

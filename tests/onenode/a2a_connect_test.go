@@ -28,13 +28,13 @@ func TestA2A_Check(t *testing.T) {
 		"--stateless=false", "--send-caller=false")
 	v.contains(out, "description Bob's trips", "Message 4: another buyer", "The agent forgot the code word",
 		"\nagentos agents connect agt_travel --a2a "+url+` --allow-host a.invalid --allow-host b.invalid --description 'Bob'\''s trips'`+
-			" --header-file auth --max-class internal --send-caller=false --stateless --failed-is-crash\n")
+			" --header-file auth --max-class internal --send-caller=false --stateless\n")
 
-	out = v.connect(0, "--a2a", url, "--check", "--stateless", "--failed-is-crash", "--output", "json")
+	out = v.connect(0, "--a2a", url, "--check", "--stateless", "--output", "json")
 	v.contains(out, `"agent_id": "agt_travel"`, `"recommended": []`, `"recommended_command": "agentos agents connect`)
 
-	out = v.connect(0, "--a2a", url, "--check-message", "Book Rome.", "--stateless", "--failed-is-crash")
+	out = v.connect(0, "--a2a", url, "--check-message", "Book Rome.", "--stateless", "--failed-is-crash=false")
 	v.contains(out, "Message 5: your own message", "Book Rome.",
-		"\nagentos agents connect agt_travel --a2a "+url+" --failed-is-crash --header-file auth --max-class internal --stateless\n")
+		"\nagentos agents connect agt_travel --a2a "+url+" --failed-is-crash=false --header-file auth --max-class internal --stateless\n")
 	v.connect(2, "--a2a", url, "--check-message", " ")
 }

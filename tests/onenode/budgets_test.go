@@ -215,9 +215,9 @@ func TestBudgets_RunLimitCommands(t *testing.T) {
 	v.contains(put(0, "principal --max-runs 5"), "principal-runs", "concurrent runs")
 	v.run("say a", "", `"completed"`)
 
-	put(0, "buyer both --budget 2/day --lower-cap --max-runs 3")
-	v.contains(put(0, "buyer --max-runs 47"), "both", "2 USD per day", "lowered", "47")
-	v.contains(v.cli(0, "budgets", "list"), "none", "47", "LOWER-CAP", "yes")
+	put(0, "buyer both --budget 2/day --lower-cap=false --max-runs 3")
+	v.contains(put(0, "buyer --max-runs 47"), "both", "2 USD per day", "not lowered", "47")
+	v.contains(v.cli(0, "budgets", "list"), "none", "47", "LOWER-CAP", " no\n")
 	v.contains(put(0, "buyer --budget 4/day"), "4 USD per day", "47")
 
 	// Each limit goes to the same budget, whichever budgets exist already.

@@ -49,8 +49,8 @@ type Task struct {
 	// Result has the artifacts or, if there are none, the agent's last message. If the artifacts have
 	// only files, it also has the text that came with the state.
 	Result Content
-	// Withheld says that the agent has answered only with the results of parallel calls. Nothing says
-	// which of them was meant for the caller, so with Options.HideWork, Result has none of them.
+	// Withheld says that Options.HideWork has left nothing of what the agent has sent. That includes the
+	// results of parallel calls, because nothing says which of them was meant for the caller.
 	Withheld bool
 }
 
@@ -86,6 +86,8 @@ func (c *Content) onlyFiles() bool { return strings.TrimSpace(c.Text) == "" && l
 func (c *Content) empty() bool { return c.onlyFiles() && len(c.Files) == 0 }
 
 func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
+	spreadMarks(result)
+
 	if m, ok := result.(*sdk.Message); ok {
 		t := &Task{ContextID: m.ContextID, State: Completed}
 		t.Result, t.Withheld = o.resultOf([]sdk.ContentParts{m.Parts}, "")
@@ -126,6 +128,9 @@ func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 	switch {
 	case len(artifacts) > 0 && t.Explained:
 		t.Result, t.Withheld = o.resultOf(artifacts, t.Status.Text)
+		if t.Result.empty() && !t.Withheld { // the artifacts have no content
+			_, t.Withheld = o.resultOf([]sdk.ContentParts{said.Parts}, "")
+		}
 	case len(artifacts) > 0:
 		t.Result, t.Withheld = o.resultOf(artifacts, "")
 	case said != nil:
@@ -180,7 +185,10 @@ func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) (result
 	if len(toolResults) > 1 {
 		return Content{}, true
 	}
-	return o.contentOf(toolResults), false
+
+	result = o.contentOf(toolResults)
+	sent := o.contentOf(artifacts...)
+	return result, result.empty() && !sent.empty()
 }
 
 // contentOf joins the texts of each list directly, since a streamed artifact has a part for each

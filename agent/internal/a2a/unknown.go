@@ -40,8 +40,7 @@ type partGroup struct {
 	metadata map[string]any
 }
 
-// add adds the names in which the parts of one answer differ. The node reads no mark of a whole
-// artifact, so all names in which the artifacts differ count.
+// add adds the names in which the parts of one answer differ, or its artifacts.
 func (u *UnknownMetadata) add(o *Options, groups []partGroup) {
 	var ofParts, ofGroups []map[string]any
 	for _, g := range groups {
@@ -49,7 +48,7 @@ func (u *UnknownMetadata) add(o *Options, groups []partGroup) {
 			ofParts = append(ofParts, withoutMarks(p.Metadata))
 		}
 		if len(g.parts) > 0 {
-			ofGroups = append(ofGroups, g.metadata)
+			ofGroups = append(ofGroups, withoutMarks(g.metadata))
 		}
 	}
 

@@ -30,13 +30,17 @@ func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *run.RunOptio
 		}
 	}
 	ad := &admission{counter: state.Counter{Limit: asked, Inbound: true}}
+	lowersCap := false
 	if in.Budget != nil {
 		var err error
+		if lowersCap, err = in.Budget.LowersCap(tx); err != nil {
+			return nil, err
+		}
 		if ad.spend, err = quota.ReadGrantSpend(tx, in.Create.TenantID, in.Origin.PeeringID, in.Origin.TenantID, tx.Now()); err != nil {
 			return nil, err
 		}
 	}
-	if granted := in.grantedCost(ad.spend); granted < asked[state.Cost] {
+	if granted := in.grantedCost(ad.spend, lowersCap); granted < asked[state.Cost] {
 		ad.counter.Limit[state.Cost], ad.counter.Source[state.Cost] = granted, state.ByGrant
 	}
 	if in.Terms.Priced() {
@@ -87,7 +91,7 @@ func (in *Inbound) checkBudget(spend *quota.GrantSpend, limit int64) error {
 }
 
 // grantedCost returns what the grant lets the run cost. spend is nil if it has no budget.
-func (in *Inbound) grantedCost(spend *quota.GrantSpend) int64 {
+func (in *Inbound) grantedCost(spend *quota.GrantSpend, lowersCap bool) int64 {
 	granted := int64(state.Unlimited)
 	if in.MaxRunCostUSD != nil {
 		granted = quota.NUSD(*in.MaxRunCostUSD)
@@ -99,7 +103,7 @@ func (in *Inbound) grantedCost(spend *quota.GrantSpend) int64 {
 	if in.MaxRunCostUSD == nil && !in.Terms.Priced() {
 		return budget / quota.RunsPerBudget
 	}
-	if in.Terms.Priced() && in.Budget.LowerCap {
+	if in.Terms.Priced() && lowersCap {
 		return negotiation.LowerCap(in.Terms, granted, spend.Unspent(*in.Budget))
 	}
 	if in.Terms.Priced() { // a budget below the fee is for the budget to refuse

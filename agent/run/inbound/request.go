@@ -63,6 +63,9 @@ func (c *Commands) applyRules(r storage.Reader, in *Inbound, o *run.RunOptions) 
 	if in.Offer != nil && in.Offer.Stream { // an answer that breaks a schema is withheld, which is known only at its end
 		in.Offer.Stream = len(own.OutputSchema) == 0 && state.JSONMember(state.JSONMember(a.Record, "request"), "output_schema") == nil
 	}
+	if in.Offer != nil && len(own.OutputSchema) == 0 { // the buyer alone chooses the schema, and pays if it can't be met
+		in.Offer.FixedSchema = false
+	}
 	host := partner.Host{Offer: in.Offer, OutputSchema: own.OutputSchema, PassesOn: a.Forwarding != nil}
 	switch t := in.Tooling; {
 	case t == nil:

@@ -14,7 +14,7 @@ import (
 )
 
 // reservePrice reserves the slice of a priced run in the buyer's budgets. It lowers the slice if that
-// is too large for a budget with lower_cap.
+// is too large for a budget, unless that has lower_cap turned off.
 func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, t *run.Target, offerID string) error {
 	reserve := func() (err error) {
 		s.Reservation, err = st.ReservePrice(tx, quota.Reservation{
@@ -33,7 +33,7 @@ func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, t *run.Target,
 	if err != nil {
 		return err
 	}
-	if lowered := negotiation.LowerCap(s.Terms, s.Limit[state.Cost], left.Cost.Cap); lowered < s.Limit[state.Cost] {
+	if lowered := negotiation.LowerCap(s.Terms, s.Limit[state.Cost], left.Cap); lowered < s.Limit[state.Cost] {
 		s.Limit[state.Cost] = lowered
 		refusal = reserve()
 	}

@@ -34,6 +34,15 @@ func (c *Checker) OfPrice(o *registry.Offer, a *agent.Agent) []string {
 		"run_defaults.max_cost_usd, or use 'agentos budgets put --per buyer'.", o.AgentID, terms.Fee)}
 }
 
+// OfBudget warns of a budget for an unknown buyer.
+func (c *Checker) OfBudget(b *budget.Budget) []string {
+	if b.Per != budget.Buyer || b.ID == "" || !c.lacksBuyer(b.ID) {
+		return nil
+	}
+	return []string{"There is no buyer " + b.ID + ", so the budget has no effect yet. Name a customer or another tenant " +
+		"of this cluster by its id, and a partner's tenant as ORGANIZATION/TENANT."}
+}
+
 // lacksBuyer reports whether no grant lets the buyer with this id act in the tenant.
 func (c *Checker) lacksBuyer(buyerID string) bool {
 	peerings, err := registry.ListPeerings(c.o.Store)

@@ -194,3 +194,11 @@ func (c *Checker) outdatesSchema(o *registry.Offer, change Change) bool {
 	a, err := c.o.Definitions.Agent(c.o.Store, o.TenantID, o.AgentID)
 	return err == nil && a.OnlyTool == change.ToolID
 }
+
+// OfRoute returns the warnings that the tenant's offers would get if they were put after the route.
+func (c *Checker) OfRoute(route *placement.Route) []string {
+	if route.Match.AgentID == "" {
+		return nil
+	}
+	return sortedSet(c.OfChange(Change{AgentID: route.Match.AgentID}))
+}

@@ -3701,7 +3701,7 @@ components:
           properties:
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
             window: {type: string, enum: [minute, hour, day, month]}
-            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
+            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
         max_run_cost_usd:
           type: number
           minimum: 0
@@ -4136,7 +4136,7 @@ components:
             model_ref: {type: string}
             organization: {$ref: "../common.yaml#/components/schemas/Name"}
             partner_tenant_id: {type: string, description: "The partner's tenant; when left out, the one with the id of ours."}
-            customer_id: {type: string, description: "Instead of `organization`: a tenant of this cluster, which is created with a key if it is new."}
+            customer_id: {type: string, description: "Instead of `organization`: a tenant of this cluster, which is created with a key if it is new. A new offer to it must have `terms`."}
             terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             from: {type: string, format: date-time, description: Announces the terms for this time.}
             journal: {type: string, enum: [withheld, full], description: A new offer is withheld when it is left out.}
@@ -4147,14 +4147,14 @@ components:
               properties:
                 max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
                 window: {type: string, enum: [minute, hour, day, month]}
-                lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
+                lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
             share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
             end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
             pseudonymous: {type: boolean, description: "Hides a buyer of this cluster from the seller's suppliers, under all of its offers. Left out, the setting stays; it is true for a new customer."}
-            follow_retention: {type: boolean, description: A customer's runs of the agent get the seller's retention period. Chat calls and runs with an idempotency key stay at least 24 hours.}
+            follow_retention: {type: boolean, description: A customer's runs of the agent get the seller's retention period. It is true for an offer that creates its customer. Chat calls and runs with an idempotency key stay at least 24 hours.}
             stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
-            fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}
+            fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for. It is true for a new offer."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
             keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}

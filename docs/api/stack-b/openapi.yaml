@@ -2613,7 +2613,7 @@ components:
         max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: Zero refuses all paid calls.}
         window: {type: string, enum: [minute, hour, day, month, none], description: "With `none`, only runs are limited, and the amount is 0."}
         max_concurrent_runs: {type: integer, format: int64, minimum: 0, description: Only for a principal or a buyer.}
-        lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
+        lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     BudgetPut:
@@ -2630,7 +2630,7 @@ components:
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: Zero refuses all paid calls.}
             window: {type: string, enum: [minute, hour, day, month, none], description: "With `none`, only runs are limited, and the amount is 0."}
             max_concurrent_runs: {type: integer, format: int64, minimum: 0, description: Only for a principal or a buyer.}
-            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
+            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
     BudgetAnswer:
       type: object
       required: [budget, tenant_id, correlation_id]

@@ -117,7 +117,7 @@ func TestAgeing_FollowedPeriods(t *testing.T) {
 			inAged(t, func(a *aged) {
 				a.putAgent(a.admin, plainAgent, year)
 				_, access, err := a.operator.AddCustomerOffer(a.ctx(), client.NewOffer{
-					TenantID: busyTenantID, AgentID: plainAgent, CustomerID: "tnt_follower", FollowRetention: new(true),
+					TenantID: busyTenantID, AgentID: plainAgent, CustomerID: "tnt_follower", Terms: &client.Terms{},
 				})
 				a.must(err)
 

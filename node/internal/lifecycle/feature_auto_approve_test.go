@@ -160,7 +160,7 @@ func sellRoutineTool(w *world) {
 	_, err := seller.PutTool(w.ctx(), routineTool, *definition)
 	w.must(err)
 
-	offer := client.NewOffer{TenantID: routineSellerID, AgentID: routineAgent, CustomerID: routineCustomerID}
+	offer := client.NewOffer{TenantID: routineSellerID, AgentID: routineAgent, CustomerID: routineCustomerID, Terms: &client.Terms{}}
 	stateOf[routineRules](w).customer = w.sellAgentWithTool(seller, offer, routineTool)
 }
 

@@ -348,7 +348,7 @@ func sellMail(w *world) {
 	_, err = seller.RefreshTool(w.ctx(), mailTool)
 	w.must(err)
 
-	offer := client.NewOffer{TenantID: mailSellerID, AgentID: mailAgent, CustomerID: mailCustomerID}
+	offer := client.NewOffer{TenantID: mailSellerID, AgentID: mailAgent, CustomerID: mailCustomerID, Terms: &client.Terms{}}
 	stateOf[logins](w).customer = w.sellAgentWithTool(seller, offer, mailTool)
 }
 

@@ -58,7 +58,9 @@ func openStaffedTenant(w *world) {
 	const sellerID = staffedID + "_seller"
 	_, err := o.addTenant(sellerID).PutAgent(w.ctx(), shopAgent, client.Agent{Name: "Shop", ModelRef: "builtin/echo-1"})
 	w.must(err)
-	_, _, err = o.operator.AddCustomerOffer(w.ctx(), client.NewOffer{TenantID: sellerID, AgentID: shopAgent, CustomerID: staffedID})
+	_, _, err = o.operator.AddCustomerOffer(w.ctx(), client.NewOffer{
+		TenantID: sellerID, AgentID: shopAgent, CustomerID: staffedID, Terms: &client.Terms{},
+	})
 	w.must(err)
 
 	issuer := o.addPrincipal(staffedID, markID("issuer", 1), "tenant_admin")

@@ -42,7 +42,7 @@ func sellPatientAgent(w *world) {
 	w.must(err)
 
 	_, access, err := o.operator.AddCustomerOffer(w.ctx(), client.NewOffer{
-		TenantID: patientSellerID, AgentID: patientAgentID, CustomerID: patientBuyerID,
+		TenantID: patientSellerID, AgentID: patientAgentID, CustomerID: patientBuyerID, Terms: &client.Terms{},
 	})
 	w.must(err)
 	stateOf[patientSales](w).customer = o.client(access.Secret)

@@ -35,7 +35,7 @@ func TestSell_LangGraph(t *testing.T) {
 		t.Fatalf("got the assistants %s and the error %v, want one", assistants.Body, err)
 	}
 
-	s.sellAsRecommended(t, agentURL+"/a2a/"+found[0].ID, "Sells lamps.", "--repeat-message --failed-is-crash")
+	s.sellAsRecommended(t, agentURL+"/a2a/"+found[0].ID, "Sells lamps.", " --repeat-message")
 	s.try(t, "answer", "crash", "conversation", "transcript", "two buyers", "question", "review")
 }
 
@@ -51,7 +51,7 @@ func TestSell_AgentFramework(t *testing.T) {
 	}
 
 	s := &sale{market: m, agent: serve(t, m.program(t, "agentframework_agent.py", "PORT="+agentPort), agentURL+cardPath, 200)}
-	s.sellAsRecommended(t, agentURL, "Sells lamps.", "--stateless --failed-is-crash")
+	s.sellAsRecommended(t, agentURL, "Sells lamps.", " --stateless")
 	s.try(t, "answer", "crash", "conversation", "transcript", "two buyers")
 }
 
@@ -78,7 +78,7 @@ func TestSell_Mastra(t *testing.T) {
 	argv := append(cleanEnvironment(t, "PORT="+agentPort), "node", writeFile(t, dir, "agent.mjs", string(script)))
 	s := &sale{market: m, agent: serve(t, argv, card, 200)}
 
-	connect := s.sellAsRecommended(t, card, "INSTRUCTIONS: sell lamps.", "--failed-is-crash")
+	connect := s.sellAsRecommended(t, card, "INSTRUCTIONS: sell lamps.", "")
 	s.try(t, "answer", "crash", "conversation", "transcript", "two buyers")
 
 	s.command(t, connect+" --send-caller")
@@ -91,8 +91,9 @@ func TestSell_Mastra(t *testing.T) {
 }
 
 // sellAsRecommended checks the agent, runs the command with which the check ends, and sells the agent.
-// It returns that command. description and options are what the check must show and recommend.
-func (s *sale) sellAsRecommended(t *testing.T, url, description, options string) string {
+// It returns that command. Buyers must not get cardText, the card's description. options are what the
+// check must append.
+func (s *sale) sellAsRecommended(t *testing.T, url, cardText, options string) string {
 	t.Helper()
 	connect := "agents connect " + soldAgent + " --a2a " + url + " --max-class internal --org globex --state-dir " + s.StateDir
 	report := s.command(t, connect+" --check")
@@ -100,10 +101,13 @@ func (s *sale) sellAsRecommended(t *testing.T, url, description, options string)
 
 	lines := strings.Split(strings.TrimSpace(report), "\n")
 	recommended := strings.TrimPrefix(lines[len(lines)-1], "agentos ")
-	if want := connect + " " + options; recommended != want {
+	if want := connect + options; recommended != want {
 		t.Fatalf("got the command %q, want %q", recommended, want)
 	}
-	wantWords(t, report, "description "+description, "Another buyer was not told")
+	wantWords(t, report, "Another buyer was not told")
+	if strings.Contains(report, "description "+cardText) {
+		t.Errorf("got the report\n%s\nwant buyers not to read the card's description", report)
+	}
 
 	wantWords(t, s.command(t, recommended+" --check"), "The check recommends no further option.")
 	s.sell(t)
@@ -155,7 +159,7 @@ func (s *sale) transcript(t *testing.T) {
 // twoBuyers checks that a customer doesn't read what acme has told the agent, even in a conversation of the same name.
 func (s *sale) twoBuyers(t *testing.T) {
 	name := strings.ToLower(rand.Text())
-	offer := harness.JSON(`{"offer":{"tenant_id":"tnt_demo","agent_id":%q,"customer_id":"tnt_%s"}}`, soldAgent, name)
+	offer := harness.JSON(`{"offer":{"tenant_id":"tnt_demo","agent_id":%q,"customer_id":"tnt_%s","terms":{}}}`, soldAgent, name)
 	globex := s.Org(t, "globex")
 	operator := harness.NewClient(globex.Nodes[0].APIURL, globex.Key(t, "", "platform_admin"))
 	customer := s.seller.As(operator.Want(t, 201, "POST", "/v1/federation/offers", offer).Str("customer.secret"))

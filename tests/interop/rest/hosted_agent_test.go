@@ -51,7 +51,7 @@ func TestHostedAgent(t *testing.T) {
 
 // connectCommand returns the command that docs/how-to/tools.md describes for an agent that needs OAuth tokens.
 func connectCommand(url string) string {
-	return "agents connect agt_travel --a2a " + url + "/agents/orders/card --max-class internal --failed-is-crash" +
+	return "agents connect agt_travel --a2a " + url + "/agents/orders/card --max-class internal" +
 		" --oauth client-credentials --oauth-token-url " + url + "/token --oauth-scope orders" +
 		" --oauth-client-id agentos --oauth-client-secret-file client.secret"
 }

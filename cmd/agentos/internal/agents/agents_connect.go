@@ -46,15 +46,13 @@ agents can call, and an agent that only calls this tool: agt_travel gets tool.tr
 
 The node reads the agent's card and pins it. If more than its version changes, calls fail until "agentos tools refresh".
 
-If you sell the agent, pass --failed-is-crash. Otherwise a buyer reads the text of a failed task, which may be an exception.
-
 With --check, the node then tries the agent, prints what buyers would see, and recommends a command. Nobody is billed, but
 the messages may have effects at the agent. The check only advises: what it finds doesn't change the exit code.
 Its messages cause no tool call, so add a request that does with --check-message, and read what a buyer would get.
 
 Repeating the command replaces the tool's settings except for its approval and --send-caller, so give the headers
 and the other flags again. The agent keeps what "agentos agents put" has set.`,
-		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal --failed-is-crash
+		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal
   agentos agents connect agt_travel --a2a https://travel.example --max-class public --per-call 0.02 --card-key travel.pem`,
 		Args: cli.ExactArgs(1, "one agent id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -74,8 +72,8 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 		"the highest `CLASS` of data that the agent may get: public, internal, confidential or restricted")
 	f.StringVar(&o.config.Region, "region", "", "where the agent keeps data; runs that are bound to another region can't call it")
 	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "price of a call, counted against limits and budgets, in `USD`")
-	f.BoolVar(&o.config.FailedIsCrash, "failed-is-crash", false,
-		"treat every failed task as a crash, so that a buyer neither reads its text nor pays")
+	o.config.FailedIsCrash = f.Bool("failed-is-crash", true,
+		"treat every failed task as a crash; with =false, a buyer reads its text and pays")
 	f.BoolVar(&o.config.Stateless, "stateless", false,
 		"the agent remembers nothing, so give each turn a new context and the conversation's transcript")
 	f.BoolVar(&o.config.RepeatMessage, "repeat-message", false,
@@ -87,8 +85,7 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 	f.DurationVar(&o.maxWait, "max-wait", 24*time.Hour, "how long the agent's runs may wait for the task and for answers")
 	f.DurationVar(&o.timeout, "timeout", 0, "how long the agent may take to respond to a message, up to 10m; by default as long as the run may")
 	f.BoolVar(&o.tool.SendCaller, "send-caller", false, "tell the agent the organisation, tenant, principal, user, run and trace of each message")
-	f.StringVar(&o.tool.Description, "description", "",
-		"description that buyers and models read; by default the card's, which may be the system prompt")
+	f.StringVar(&o.tool.Description, "description", "", "description that buyers and models read; without it, buyers get the card's name")
 	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
 	f.BoolVar(&o.check, "check", false, "then send the agent up to five messages as buyers would, and recommend options")
@@ -212,16 +209,21 @@ func agentDescription(t *client.Tool) string {
 	if t.Card == nil {
 		return t.Description
 	}
-	return cardtext.ForAgent(t.Description, t.Card.Description, t.Card.Skills)
+	return cardtext.ForAgent(t.Description, t.Card.Name, t.Card.Description, t.Card.Skills)
 }
 
 // hasOwnDescription reports whether an agent's description came from elsewhere than its tool, which may
-// be nil. Earlier releases copied the tool's description with the skills.
+// be nil. An agent's stored description may be its card's, with or without the skills.
 func hasOwnDescription(v *client.Agent, t *client.Tool) bool {
 	if t == nil {
 		return v.Description != ""
 	}
-	return !slices.Contains([]string{"", t.Description, agentDescription(t)}, v.Description)
+
+	derived := []string{"", t.Description, agentDescription(t)}
+	if t.Card != nil {
+		derived = append(derived, cardtext.ForTool(t.Card.Description, nil))
+	}
+	return !slices.Contains(derived, v.Description)
 }
 
 // cardRows shows the pinned card of an outside agent, which may be nil.

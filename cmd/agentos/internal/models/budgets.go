@@ -25,14 +25,15 @@ func budgetsCommand(a *cli.App) *cobra.Command {
 		Heads: []string{"budget", "per", "id", "usd", "window", "runs", "lower-cap"},
 		Row: func(t *cli.Table, b client.BudgetRule) {
 			usd := cli.FormatDollars(b.MaxCostUSD)
-			if b.Window == client.NoWindow {
+			lowerCap := "yes"
+			switch {
+			case b.Window == client.NoWindow:
 				usd = ""
+				lowerCap = ""
+			case cli.KeepsCap(b.LowerCap):
+				lowerCap = "no"
 			}
 
-			lowerCap := ""
-			if b.LowerCap {
-				lowerCap = "yes"
-			}
 			t.Row(b.BudgetID, b.Per, cmp.Or(b.ID, "(each)"), usd, b.Window, runLimit(&b), lowerCap)
 		},
 	}
@@ -54,22 +55,24 @@ func budgetsCommand(a *cli.App) *cobra.Command {
 
 // budgetFlags are the flags of "budgets put".
 type budgetFlags struct {
-	rule    client.BudgetRule
-	amount  string
-	maxRuns int64
+	rule     client.BudgetRule
+	amount   string
+	maxRuns  int64
+	lowerCap cli.LowerCap
 }
 
 func (f *budgetFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.rule.Per, "per", "", "principal, user, agent or buyer")
 	flags.StringVar(&f.rule.ID, "id", "", "only this one; each of them when left out. A buyer is a customer's id, or ORG/TENANT")
 	flags.StringVar(&f.amount, "budget", "", "USD per minute, hour, day or month (UTC), such as 5/day; 0/day refuses all paid calls")
-	flags.BoolVar(&f.rule.LowerCap, "lower-cap", false, cli.LowerCapUsage)
+	f.lowerCap = cli.AddLowerCap(flags)
 	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs of a principal or a buyer; 0 lets no run start")
 }
 
 // budget returns the budget that the flags describe.
 func (f *budgetFlags) budget(flags *pflag.FlagSet) (client.BudgetRule, error) {
 	b := f.rule
+	b.LowerCap = f.lowerCap.Value()
 	if flags.Changed("max-runs") {
 		b.MaxConcurrentRuns = &f.maxRuns
 	}
@@ -86,7 +89,7 @@ func (f *budgetFlags) budget(flags *pflag.FlagSet) (client.BudgetRule, error) {
 		}
 		b.MaxCostUSD = parsed.MaxCostUSD
 		b.Window = parsed.Window
-	case b.LowerCap:
+	case b.LowerCap != nil:
 		return b, cli.UsageError("--lower-cap must be used with --budget")
 	case b.MaxConcurrentRuns == nil:
 		return b, cli.UsageError("--budget or --max-runs must be given")
@@ -239,8 +242,8 @@ func budgetRows(t *cli.Table, b *client.BudgetRule) {
 	if b.Window != client.NoWindow {
 		t.Row("limit", cli.FormatDollars(b.MaxCostUSD)+" USD per "+b.Window)
 	}
-	if b.LowerCap {
-		t.Row("caps of runs", "lowered to the rest of the budget")
+	if cli.KeepsCap(b.LowerCap) {
+		t.Row("caps of runs", "not lowered: a run is refused unless its whole cap fits")
 	}
 	if b.MaxConcurrentRuns != nil {
 		t.Row("concurrent runs", runLimit(b))

@@ -208,7 +208,9 @@ func offerRows(t *cli.Table, o *client.Offer) {
 		t.Row("bound partner", o.BoundPartner)
 	}
 	if o.FixedSchema {
-		t.Row("fixed schema", "yes: answers must also match the agent's output schema")
+		t.Row("fixed schema", "yes: answers must also match the agent's output schema, if it has one")
+	} else {
+		t.Row("fixed schema", "no: a buyer's output schema replaces the agent's")
 	}
 	if o.Stream {
 		t.Row("stream", "yes: the buyer gets the model's text while it is generated")

@@ -38,11 +38,12 @@ func offersAddCommand(a *cli.App) *cobra.Command {
 		Short: "Offer an agent, a tool or a model to a peer or a customer",
 		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant
 that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
-tool or the model; AGENT is then its id. Without a price the offer is free. Adding an offer again changes it: a price is
-replaced as a whole, and everything that you leave out stays.
+tool or the model; AGENT is then its id. An offer to a peer is free without a price. Adding an offer again changes it:
+a price is replaced as a whole, and everything that you leave out stays.
 
---to-customer sells to somebody without a node. The first offer creates the customer's tenant and key. With your own
-organisation's name, --to offers to an existing tenant of this cluster.`,
+--to-customer sells to somebody without a node, and needs a price; --per-run 0 makes the offer free. The first offer
+creates the customer's tenant and key. With your own organisation's name, --to offers to an existing tenant of this
+cluster.`,
 		Example: `  agentos offers put agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02 --budget 500/month
   agentos offers put agt_legal --to-customer tnt_smith --per-run 0.25 --budget 100/month --key-out smith.key
   agentos offers put --tool tool.crm.find --tenant tnt_partner --to acme/tnt_sales
@@ -106,10 +107,11 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 		"confirm that the peer's runs may use the namespaces that the agent now shares with other runs; =false ends that")
 	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the peer keeps its grant for all agents of the tenant")
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
-	flags.BoolVar(&f.fixedSchema, "fixed-schema", false, "require that answers also fit the agent's output_schema if the buyer sends its own")
+	flags.BoolVar(&f.fixedSchema, "fixed-schema", true,
+		"require that answers also fit the agent's output_schema if the buyer sends its own; =false ends that")
 	flags.BoolVar(&f.followRetention, "follow-retention", false,
 		"apply your retention period to a customer's runs of the agent, old runs included (chat calls and runs with "+
-			"an idempotency key stay at least 24 hours); =false ends that")
+			"an idempotency key stay at least 24 hours); the default for a new customer, and =false ends that")
 	f.budget.add(flags)
 }
 
@@ -218,6 +220,10 @@ func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *cli.Con
 	if err != nil {
 		return nil, err
 	}
+	if len(existing) == 0 && o.CustomerID != "" && !priced {
+		return nil, cli.UsageError("a new offer to a customer must have a price; to make it free, use --per-run 0")
+	}
+
 	var t client.Terms
 	if len(existing) > 0 {
 		t = existing[0].Terms

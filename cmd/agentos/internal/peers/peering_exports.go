@@ -188,22 +188,22 @@ func usesMemory(g *client.Grant) bool {
 // budgetFlags are the flags that limit what the runs under a grant may cost.
 type budgetFlags struct {
 	budget, maxRunCost string
-	lowerCap           bool
+	lowerCap           cli.LowerCap
 }
 
 func (f *budgetFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.budget, "budget", "", "budget for the peer's runs, in USD per minute, hour, day or month, such as 500/month")
-	flags.BoolVar(&f.lowerCap, "lower-cap", false, cli.LowerCapUsage)
+	f.lowerCap = cli.AddLowerCap(flags)
 	flags.StringVar(&f.maxRunCost, "max-run-cost", "", "maximum cost of one run, in USD; by default a hundredth of --budget, if that is set")
 }
 
 // apply sets the limits that were given in g.
 func (f *budgetFlags) apply(g *client.Grant) error {
-	if *f == (budgetFlags{}) {
-		return nil
-	}
-	if f.lowerCap && f.budget == "" {
+	if f.lowerCap.Value() != nil && f.budget == "" {
 		return cli.UsageError("--lower-cap must be used with --budget")
+	}
+	if f.budget == "" && f.maxRunCost == "" {
+		return nil
 	}
 	if g.Quotas == nil {
 		g.Quotas = new(client.GrantQuotas)
@@ -213,7 +213,7 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 		if g.Quotas.Budget, err = cli.ParseBudget(f.budget); err != nil {
 			return err
 		}
-		g.Quotas.Budget.LowerCap = f.lowerCap
+		g.Quotas.Budget.LowerCap = f.lowerCap.Value()
 	}
 	if f.maxRunCost != "" {
 		amount, ok := cli.ParseDollars(f.maxRunCost)
@@ -229,8 +229,8 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 func budgetTerms(q *client.GrantQuotas) (parts []string) {
 	if q != nil && q.Budget != nil {
 		parts = append(parts, "budget="+cli.FormatDollars(q.Budget.MaxCostUSD)+"/"+q.Budget.Window)
-		if q.Budget.LowerCap {
-			parts = append(parts, "lower-cap")
+		if cli.KeepsCap(q.Budget.LowerCap) {
+			parts = append(parts, "lower-cap=false")
 		}
 	}
 	if q != nil && q.MaxRunCostUSD != nil {

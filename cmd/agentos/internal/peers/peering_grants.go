@@ -98,7 +98,7 @@ func liftedLimits(old, g *client.Grant) []string {
 	kept := grantLimits(g)
 	return slices.DeleteFunc(grantLimits(old), func(limit string) bool {
 		flag, _, _ := strings.Cut(limit, "=")
-		return slices.ContainsFunc(kept, func(other string) bool { return strings.HasPrefix(other, flag+"=") })
+		return flag == "lower-cap" || slices.ContainsFunc(kept, func(other string) bool { return strings.HasPrefix(other, flag+"=") })
 	})
 }
 
@@ -168,7 +168,11 @@ func (ch grantChange) addCommand(p *client.Peering, n int) string {
 			if list, ok := f.Value.(pflag.SliceValue); ok {
 				value = strings.Join(list.GetSlice(), ",")
 			}
-			text += " --" + name + " " + cli.ShellQuote(value)
+			separator := " "
+			if f.NoOptDefVal != "" { // a boolean flag takes no separate argument
+				separator = "="
+			}
+			text += " --" + name + separator + cli.ShellQuote(value)
 		}
 	}
 	return text

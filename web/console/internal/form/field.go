@@ -50,6 +50,8 @@ type Field struct {
 	Null, Anchor bool
 	// Zero says that emptying a number sets it to 0, for definitions that keep what a put omits.
 	Zero bool
+	// OnIfOmitted says that a flag is true in a definition without it.
+	OnIfOmitted bool
 	// Half fields share a row, and Advanced ones are folded away.
 	Half, Advanced bool
 	// Default is the preselected value of an advanced field. Any other value unfolds the advanced fields.
@@ -85,7 +87,7 @@ func Window(name string) Field {
 // LowerCap returns the field for a budget's lower_cap.
 func LowerCap(name string) Field {
 	return Field{
-		Name: name, Label: "Lower a run’s maximum charge to fit the remaining budget", Kind: Flag,
+		Name: name, Label: "Lower a run’s maximum charge to fit the remaining budget", Kind: Flag, OnIfOmitted: true,
 		Hint: "A run of a paid offer can then start when little budget remains, but its answer may be cut short. " +
 			"Without this option, the run is refused unless the remaining budget covers its maximum charge.",
 	}
@@ -110,6 +112,8 @@ func (f Field) decode(raw json.RawMessage) (values []string) {
 	case f.Kind == Checks:
 		_ = json.Unmarshal(raw, &values) // the node refuses anything else
 		return values
+	case f.OnIfOmitted && (raw == nil || string(raw) == "null"):
+		return []string{"true"}
 	case f.Kind == Flag && string(raw) != "true":
 		return nil
 	case raw == nil || string(raw) == "null" || f.secret():

@@ -84,7 +84,7 @@ func Tool(definition json.RawMessage) form.Fields {
 		fields = append(fields, url("Agent URL", "The base URL of an Agent2Agent (A2A) agent, or the URL of its agent card."), headers,
 			dataClass("config.max_data_classification"), timeout)
 		fields = append(fields, form.Field{
-			Name: "config.failed_is_crash", Label: "Treat every failed task as a crash", Kind: form.Flag,
+			Name: "config.failed_is_crash", Label: "Treat every failed task as a crash", Kind: form.Flag, OnIfOmitted: true,
 			Hint: "If you sell the agent, a buyer then doesn’t read the text of a failed task, which may be an exception, " +
 				"and doesn’t pay for the run.",
 		}, form.Field{

@@ -69,12 +69,15 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 	blank := draft{TenantID: q.Query("tenant"), AgentID: q.Query("agent"), Journal: "withheld", Budget: newBudget()}
 	p := &ui.FormPage{Title: "Make an offer", Button: "Offer", Parent: "Offers", ParentPath: ui.Path("offers")}
 	addsCustomer := toCustomer && q.Query("to") == ""
+	retention := retentionField()
 
 	switch {
 	case addsCustomer:
 		p = &ui.FormPage{Title: "Add a customer", Button: "Add", Parent: "Customers", ParentPath: ui.Path("customers")}
 		p.Intro = "The customer gets an API key, and calls your agent with an OpenAI, MCP or A2A client."
 		p.Fields = newCustomerFields(q)
+		blank.FollowRetention = true
+		retention = retention.Folded("true")
 	case toCustomer:
 		blank.CustomerID = q.Query("to")
 		p.Fields = form.Fields{{Name: "customer_id", Label: "Customer ID", Required: true}}
@@ -87,7 +90,7 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 
 	p.Fields = slices.Concat(p.Fields, sellerFields(q, &blank), termsFields(true), budgetFields())
 	if toCustomer {
-		p.Fields = append(p.Fields, retentionField())
+		p.Fields = append(p.Fields, retention)
 	}
 
 	return ui.Form(q, p, blank, func(d draft) error {

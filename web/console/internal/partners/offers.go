@@ -80,10 +80,10 @@ func removeOffer(q *ui.Request) error {
 type budget struct {
 	MaxCostUSD *float64 `json:"max_cost_usd"`
 	Window     string   `json:"window"`
-	LowerCap   bool     `json:"lower_cap"`
+	LowerCap   *bool    `json:"lower_cap"`
 }
 
-func newBudget() budget { return budget{Window: "month", LowerCap: true} }
+func newBudget() budget { return budget{Window: "month", LowerCap: new(true)} }
 
 func (b budget) ofGrant() *client.GrantBudget {
 	if b.MaxCostUSD == nil {
