@@ -68,8 +68,8 @@ func (r *Routes) leavesTenant(t Target) bool {
 
 // isForeign reports whether a target may lead to another organisation.
 func (r *Routes) isForeign(t Target) bool {
-	isOwn := t.SellerTenantID != "" || t.Organization != "" && t.Organization == r.organization
-	return r.leavesTenant(t) && !isOwn
+	namesOwn := t.Organization != "" && t.Organization == r.organization
+	return r.leavesTenant(t) && !namesOwn && t.SellerTenantID == ""
 }
 
 // fillOmitted completes the normalized route of d. old is the stored route, or nil.

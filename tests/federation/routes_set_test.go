@@ -251,15 +251,15 @@ func checkRestoring(t *testing.T, r *editedRoute) {
 func checkTargetEdits(t *testing.T, m *market) {
 	r := &editedRoute{m.buyer, "rte_r", `{"match":{"agent_id":"agt_tri"},"max_hold_ms":10000,"on_failure":"none","redact":"",
 		"targets":[{"stack_id":"stk_acme_1"},{"organization":"hooli"}]}`}
-	const newPeer = "redact targets.1.redact targets.2.max_data_classification targets.2.organization targets.2.weight"
+	const newPeer = "redact targets.2.max_data_classification targets.2.organization targets.2.weight"
 
 	for _, c := range []struct{ verb, flags, changed, says string }{
 		{"put", "--ruleset pol_default", "redact", "redacted by pol_default"},
 		{"put", "--ruleset=", "", "agentos routes set rte_r --ruleset"},
 		{"put", "--weight local=0", "targets.2.local targets.2.weight", "local (0)"},
 		{"put", "--weight globex=0", "", "agentos routes set rte_r --weight globex=0"},
-		{"put", "--agent agt_tri --max-hold 10s --to node:stk_acme_1 --to hooli --to globex", newPeer, "max class internal"},
-		{"set", "--weight globex=0", newPeer, "max class for globex internal"},
+		{"put", "--agent agt_tri --max-hold 10s --to node:stk_acme_1 --to hooli --to globex", newPeer, "hooli max class internal this peer gets everything unredacted"},
+		{"set", "--weight globex=0", newPeer, "ruleset for globex pol_default max class for globex internal"},
 		{"set", "--weight globx=0", "", "must be local, a known peer or one of the targets"},
 		{"set", "--on-failure avoid", "on_failure", "avoid the target (was none)"},
 		{"set", "--max-hold 10s", "", "changed nothing"},
