@@ -34,6 +34,13 @@ const (
 type wayToPeer struct{ *market }
 
 func newWayToPeer(t *testing.T, c *couple) wayToPeer {
+	w := offerWayToPeer(t, c)
+	w.awaitGrant(t)
+	return w
+}
+
+// offerWayToPeer is newWayToPeer, but the buyer may not know of its grant yet.
+func offerWayToPeer(t *testing.T, c *couple) wayToPeer {
 	w := wayToPeer{c.market(t)}
 	putAgent(t, w.seller, farAgent, offeredAgent{Description: "Echoes."})
 	w.add(t, true, farAgent)
@@ -41,6 +48,11 @@ func newWayToPeer(t *testing.T, c *couple) wayToPeer {
 	w.buyer.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_own", harness.JSON(
 		`{"ruleset":{"redact":["email"],"custom":[{"name":"customer","pattern":"ZQCUST-[0-9]{6}"}],"reversible":true}}`))
 	w.buyer.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+w.buyer.ID, harness.JSON(`{"tenant_update":{"default_policy_id":"pol_own"}}`))
+	return w
+}
+
+func (w wayToPeer) awaitGrant(t *testing.T) {
+	t.Helper()
 
 	var last harness.Answer
 	granted := harness.Poll(bound, 50*time.Millisecond, func() bool {
@@ -51,7 +63,6 @@ func newWayToPeer(t *testing.T, c *couple) wayToPeer {
 	if !granted {
 		t.Fatalf("got %s, want the seller as a target", last.Body)
 	}
-	return w
 }
 
 // command runs a command line of the buyer, which must succeed.
@@ -163,13 +174,16 @@ func TestDefaultProtection(t *testing.T) {
 	t.Parallel()
 	c := pairUp(t, 1)
 
+	// All offers come first, so that the buyer learns of all grants with one poll.
+	subtests := make(map[string]func(*testing.T))
 	try := func(name string, create entrance, send func(wayToPeer, *testing.T)) {
-		t.Run(name, func(t *testing.T) {
-			w := newWayToPeer(t, c)
+		w := offerWayToPeer(t, c)
+		subtests[name] = func(t *testing.T) {
+			w.awaitGrant(t)
 			create(t, w)
 			send(w, t)
 			w.wantNothingPrivate(t)
-		})
+		}
 	}
 
 	for name, create := range routeEntrances() {
@@ -179,6 +193,10 @@ func TestDefaultProtection(t *testing.T) {
 		try(name, create, wayToPeer.sendByChildRuns)
 	}
 	try("selector", inTurn(), wayToPeer.sendBySelector)
+
+	for name, subtest := range subtests {
+		t.Run(name, subtest)
+	}
 }
 
 func (w wayToPeer) wantLetter(t *testing.T, runID string) {

@@ -315,8 +315,8 @@ func TestImport_RouteWithoutDefaults(t *testing.T) {
 			`"lost_after_ms":0,"on_lost":"fail"}`,
 	})
 
-	n.importFrom(t, dir, 0)
-	n.writesNothing(t, func() { n.importFrom(t, dir, 0) })
+	n.importFrom(t, dir, 0, "--only", "route")
+	n.writesNothing(t, func() { n.importFrom(t, dir, 0, "--only", "route") })
 
 	route := n.Want(t, 200, "GET", "/v1/federation/routes/rte_old", nil)
 	var got []any
