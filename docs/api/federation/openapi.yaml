@@ -3761,7 +3761,7 @@ components:
           maxItems: 1000
           description: >-
             The agents that may be run: `["*"]` allows all, and an empty list none. A new grant with `runs:create` must name them.
-          items: {type: string, minLength: 1, maxLength: 128, pattern: '^([A-Za-z0-9._-]+|\*)$'}
+          items: {type: string, pattern: '^([A-Za-z0-9._-]{1,128}|\*)$'}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         journal:
           type: string

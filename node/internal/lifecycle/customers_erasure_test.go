@@ -189,6 +189,14 @@ func TestCustomers_FollowRetention(t *testing.T) {
 			return "/v1/runs/" + created.Run.ID
 		}
 
+		// The doctor's offers have created the customers, and so they follow by default.
+		for _, patient := range []int{leaving, staying} {
+			_, err := w.orgs[0].operator.AddOffer(w.ctx(), client.NewOffer{
+				TenantID: clinicID, AgentID: doctorAgent, CustomerID: patientID(patient), FollowRetention: new(false),
+			})
+			w.must(err)
+		}
+
 		brief, lasting, others := create(leaving, briefAgent), create(leaving, doctorAgent), create(staying, briefAgent)
 		offer(briefAgent, nil)
 		wantWarning(true)
