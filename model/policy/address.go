@@ -84,6 +84,26 @@ func (w *window) nextAddress(i int) address {
 	return address{start: len(w.buf), at: len(w.buf), end: len(w.buf)}
 }
 
+// hasAtSign reports whether text has an at sign, plain or percent-encoded. Source code has so many
+// percent signs that a search for the whole encodings would fall back to a slow one.
+func hasAtSign(text string) bool {
+	if strings.IndexByte(text, '@') >= 0 {
+		return true
+	}
+
+	for {
+		i := strings.IndexByte(text, '%')
+		if i < 0 {
+			return false
+		}
+
+		text = text[i+1:]
+		if strings.HasPrefix(text, "40") || strings.HasPrefix(text, "2540") {
+			return true
+		}
+	}
+}
+
 // nextSign returns the position of the first "@" or "%" in s from i on, or len(s). It searches in
 // blocks, so that a text with only one of the two isn't read to its end for each address.
 func nextSign(s string, i int) int {

@@ -35,7 +35,8 @@ type hidden struct {
 
 // vault holds the values that were replaced in one call.
 type vault struct {
-	mac hash.Hash
+	key []byte
+	mac hash.Hash // nil until a value is added; most calls have none
 	// byName has the values by their placeholders without the brackets, labels the labels in use.
 	byName map[string]*hidden
 	labels []string
@@ -51,13 +52,17 @@ type vault struct {
 
 func newVault(key []byte) *vault {
 	return &vault{
-		mac: hmac.New(sha256.New, key), byName: map[string]*hidden{}, byText: map[string]*hidden{},
+		key: key, byName: map[string]*hidden{}, byText: map[string]*hidden{},
 		lengths: map[string][]int{}, state: sha256.Sum256(key),
 	}
 }
 
 // add remembers a value of a type.
 func (v *vault) add(typ, value string) *hidden {
+	if v.mac == nil {
+		v.mac = hmac.New(sha256.New, v.key)
+	}
+
 	label := labelOf(typ)
 	v.mac.Reset()
 	v.mac.Write([]byte(label + "\x00" + value))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"strings"
+	"sync"
 
 	"go.uber.org/zap"
 
@@ -22,6 +23,8 @@ type Rulesets struct {
 	compiled tenancy.Decoded[*Rules]
 	// reversible is the built-in ruleset ReversibleID.
 	reversible *Rules
+	// keys has the tenants' placeholder keys, by their ids. A key never changes, and an id isn't reused.
+	keys sync.Map
 }
 
 // NewRulesets returns the Rulesets in store.
@@ -197,6 +200,10 @@ func evalCreateKey(tx storage.Tx, a createKeyArgs) ([]byte, error) {
 
 // Key has the signature of Options.Key.
 func (r *Rulesets) Key(ctx context.Context, tenantID string) (key []byte, err error) {
+	if known, ok := r.keys.Load(tenantID); ok {
+		return known.([]byte), nil
+	}
+
 	err = storage.Find(ctx, r.records.Store, storage.Read{}, func(s storage.Snapshot) error {
 		stored, err := s.Get(placeholderKey(tenantID))
 		if key = bytes.Clone(stored); err == nil && key == nil {
@@ -207,6 +214,10 @@ func (r *Rulesets) Key(ctx context.Context, tenantID string) (key []byte, err er
 	if fault.Is(err, fault.NotFound) {
 		args := createKeyArgs{TenantID: tenantID, Key: []byte(rand.Text())}
 		key, _, err = r.commands.createKey.Do(ctx, r.records.Store, id.New(id.Command), args)
+	}
+
+	if err == nil {
+		r.keys.Store(strings.Clone(tenantID), key)
 	}
 	return key, err
 }

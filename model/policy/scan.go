@@ -236,7 +236,7 @@ func replacement(name string) string { return MarkPrefix + name + "]" }
 func (s *scanner) scan(text string) {
 	s.buf, s.kinds, s.complete = text, s.rules.kinds, true
 	s.anchored = len(s.rules.custom) == 0 && !hasAWSName(text) && !hasAWSName(s.label)
-	if s.rules.wholeAddresses && !strings.Contains(text, "@") && !strings.Contains(text, "%40") && !strings.Contains(text, "%2540") {
+	if s.rules.wholeAddresses && !hasAtSign(text) {
 		s.kinds &^= kEmail
 	}
 	if s.kinds != 0 || len(s.rules.custom) > 0 {

@@ -1,12 +1,37 @@
 package policy
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 )
 
 // digestSlack is how many letters a model may have dropped from a digest, or added to it.
 const digestSlack = 2
+
+// MayHavePlaceholder reports whether a JSON document has anything that could be restored, or be counted
+// as unrestored. It is much faster than either.
+func MayHavePlaceholder(document []byte) bool {
+	if bytes.Contains(document, []byte(`\u`)) {
+		return true
+	}
+
+	for {
+		_, after, found := bytes.Cut(document, []byte("_"))
+		if !found {
+			return false
+		}
+
+		size := 0
+		for size < len(after) && (is(after[size], cLetter) || after[size] == '\\') {
+			size++
+		}
+		if size >= digestLen-digestSlack {
+			return true
+		}
+		document = after[size:]
+	}
+}
 
 // unrestored counts the placeholders in a text whose values have been restored: those that were refused,
 // and those that match no value, for example because a model has changed or invented them.

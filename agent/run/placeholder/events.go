@@ -31,7 +31,8 @@ func NewRestorer(r storage.Reader, st *state.State) *Restorer {
 	return &Restorer{r: r, st: st}
 }
 
-// MayChange reports whether an envelope is of a type in which values are restored.
+// MayChange reports whether an envelope is of a type in which values are restored, and may have a
+// placeholder. An executor's count of placeholders passes for one, because of its member's name.
 func MayChange(envelope []byte) bool {
 	v, err := event.ScanOwn(envelope)
 	if err != nil {
@@ -40,7 +41,7 @@ func MayChange(envelope []byte) bool {
 
 	switch event.Type(v.Type) {
 	case event.RunCompleted, event.ModelCompleted, event.RunWaiting:
-		return true
+		return policy.MayHavePlaceholder(v.Payload)
 	}
 	return false
 }

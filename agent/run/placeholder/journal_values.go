@@ -1,6 +1,7 @@
 package placeholder
 
 import (
+	"bytes"
 	"encoding/json"
 	"math"
 	"slices"
@@ -45,28 +46,34 @@ func newJournalValues(r storage.Reader, st *state.State, a *agent.Agent) (*journ
 		return nil, err
 	}
 
-	return &journalValues{keys: st.Keys, origin: &in.Origin, buyer: request.Buyer(a)}, nil
+	j := &journalValues{keys: st.Keys, origin: &in.Origin, buyer: request.Buyer(a)}
+	return j, j.inherit(r, st)
 }
 
-// restoredUpTo reads on to an event, and returns the values that were restored so far, also in the
-// runs that this one resumes. below includes those of the runs below.
+// inherit begins with the values of the run that st resumes.
+func (j *journalValues) inherit(r storage.Reader, st *state.State) (err error) {
+	if st.ResumeOf != "" {
+		j.restored, err = j.restoredIn(r, st.ResumeOf)
+	}
+	return err
+}
+
+// restoredUpTo reads on to an event, and returns the values that were restored so far. below
+// includes those of the runs below.
 func (j *journalValues) restoredUpTo(r storage.Reader, sequence uint64, below bool) ([]model.Restored, error) {
 	st, err := state.ReadState(r, j.keys)
 	if err != nil {
 		return nil, err
 	}
 
-	if j.read == 0 && st.ResumeOf != "" {
-		if j.restored, err = j.restoredIn(r, st.ResumeOf); err != nil {
-			return nil, err
-		}
-	}
-
 	if last := min(sequence, st.Sequence); last > j.read {
-		if err := j.keys.ReadEvents(r, j.read+1, last, j.add); err != nil {
+		err := j.keys.ReadEvents(r, j.read+1, last, func(v *event.View) error {
+			j.add(v)
+			return nil
+		})
+		if err != nil {
 			return nil, err
 		}
-		j.read = last
 	}
 
 	restored := slices.Clip(j.restored)
@@ -87,7 +94,15 @@ func (j *journalValues) restoredUpTo(r storage.Reader, sequence uint64, below bo
 // restoredIn returns the values that were restored in another run and below it. That run may be gone.
 func (j *journalValues) restoredIn(r storage.Reader, runID string) ([]model.Restored, error) {
 	other := journalValues{keys: state.KeysOf(j.keys.TenantID, runID), origin: j.origin}
-	restored, err := other.restoredUpTo(r, lastEvent, true)
+	st, err := state.ReadState(r, other.keys)
+	if err == nil {
+		err = other.inherit(r, st)
+	}
+
+	var restored []model.Restored
+	if err == nil {
+		restored, err = other.restoredUpTo(r, lastEvent, true)
+	}
 	if state.Unreadable(err) {
 		return nil, nil
 	}
@@ -95,10 +110,12 @@ func (j *journalValues) restoredIn(r storage.Reader, runID string) ([]model.Rest
 }
 
 // add takes in the journal's next event.
-func (j *journalValues) add(v *event.View) error {
+func (j *journalValues) add(v *event.View) {
+	j.read = v.Sequence
+
 	switch event.Type(v.Type) {
 	case event.ModelCompleted:
-		p := decode[payload.ModelCompleted](v)
+		p := decode[payload.ModelCompleted](v, `restored"`)
 		j.addRestored(p.SummaryRestored)
 		if p.Output != nil {
 			for _, c := range p.Output.ToolCalls {
@@ -106,15 +123,14 @@ func (j *journalValues) add(v *event.View) error {
 			}
 		}
 	case event.ToolCallRequested:
-		if childID := decode[payload.ToolCallRequested](v).ChildRunID; childID != "" {
+		if childID := decode[payload.ToolCallRequested](v, `"child_run_id"`).ChildRunID; childID != "" {
 			j.children = append(j.children, childID)
 		}
 	case event.ToolCallDecided, event.ToolCallAnswered, event.ToolCallCompleted:
-		if j.origin.HasPrincipal(decode[struct{ By string }](v).By) {
+		if j.origin.HasPrincipal(decode[struct{ By string }](v, `"by"`).By) {
 			j.buyer.Texts = append(j.buyer.Texts, string(v.Payload))
 		}
 	}
-	return nil
 }
 
 func (j *journalValues) addRestored(restored []model.Restored) {
@@ -125,8 +141,11 @@ func (j *journalValues) addRestored(restored []model.Restored) {
 	}
 }
 
-// decode returns an event's payload. Members that can't be decoded count as absent.
-func decode[T any](v *event.View) (body T) {
-	_ = json.Unmarshal(v.Payload, &body)
+// decode returns an event's payload, or the zero value if the payload lacks the name of the wanted
+// member, as most do. Members that can't be decoded count as absent.
+func decode[T any](v *event.View, wanted string) (body T) {
+	if bytes.Contains(v.Payload, []byte(wanted)) {
+		_ = json.Unmarshal(v.Payload, &body)
+	}
 	return body
 }

@@ -48,13 +48,23 @@ func (s *Seller) ViewOf(k state.Keys) *BuyerView {
 	return &BuyerView{seller: s, keys: k}
 }
 
-// Frames returns the frames of an event stream with placeholders for the seller's values.
-func (b *BuyerView) Frames(ctx context.Context, frames []byte) ([]byte, error) {
+// Frames returns the frames of an event stream with placeholders for the seller's values. full
+// says that the events are as the journal has them.
+func (b *BuyerView) Frames(ctx context.Context, frames []byte, full bool) ([]byte, error) {
 	if b == nil {
 		return frames, nil
 	}
+	if err := b.load(ctx); err != nil || b.passed {
+		return frames, err
+	}
 
-	conceal := func(v *event.View) (json.RawMessage, error) { return b.payload(ctx, v) }
+	conceal := func(v *event.View) (json.RawMessage, error) {
+		if full && v.Sequence == b.journal.read+1 { // which saves reading it again
+			b.journal.add(v)
+		}
+		return b.payload(ctx, v)
+	}
+
 	var out []byte
 	for frame := range bytes.SplitAfterSeq(frames, []byte("\n\n")) {
 		if bytes.HasPrefix(frame, []byte("id: ")) { // ReplacePayloads would drop a delta
@@ -74,7 +84,11 @@ func (b *BuyerView) Input(ctx context.Context, input json.RawMessage) (json.RawM
 		return input, nil
 	}
 
-	values, err := b.valuesAt(ctx, lastEvent, true)
+	if err := b.load(ctx); err != nil || b.passed {
+		return input, err
+	}
+
+	values, err := b.valuesAt(ctx, lastEvent, true, input)
 	if err != nil || values == nil {
 		return input, err
 	}
@@ -87,7 +101,7 @@ func (b *BuyerView) payload(ctx context.Context, v *event.View) (json.RawMessage
 		return v.Payload, nil
 	}
 
-	values, err := b.valuesAt(ctx, v.Sequence, t == event.RunWaiting)
+	values, err := b.valuesAt(ctx, v.Sequence, t == event.RunWaiting, v.Payload)
 	if err != nil || values == nil {
 		return v.Payload, err
 	}
@@ -152,30 +166,25 @@ func emptied(value json.RawMessage) json.RawMessage {
 	return json.RawMessage("{}")
 }
 
-// valuesAt returns the seller's values as of an event, or nil if there are none. below includes those
-// of the run's children.
-func (b *BuyerView) valuesAt(ctx context.Context, sequence uint64, below bool) (*policy.SellerValues, error) {
-	if b.journal == nil {
-		if err := b.load(ctx); err != nil {
+// valuesAt returns the seller's values as of an event, or nil if a document can't have any. below
+// includes those of the run's children.
+func (b *BuyerView) valuesAt(ctx context.Context, sequence uint64, below bool, document json.RawMessage) (*policy.SellerValues, error) {
+	restored := b.journal.restored
+	if below || sequence > b.journal.read {
+		err := b.view(ctx, func(r storage.Snapshot) (err error) {
+			restored, err = b.journal.restoredUpTo(r, sequence, below)
+			return err
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
-	if b.passed {
+
+	if len(restored) == 0 && !b.finds(document) {
 		return nil, nil
 	}
 
-	var restored []model.Restored
-	err := b.view(ctx, func(r storage.Snapshot) (err error) {
-		restored, err = b.journal.restoredUpTo(r, sequence, below)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	if b.rules == nil && len(restored) == 0 {
-		return nil, nil
-	}
-
+	var err error
 	if b.key == nil {
 		if b.key, err = b.seller.Rulesets.Key(ctx, b.keys.TenantID); err != nil {
 			return nil, err
@@ -184,13 +193,22 @@ func (b *BuyerView) valuesAt(ctx context.Context, sequence uint64, below bool) (
 	return policy.NewSellerValues(b.key, b.rules, b.journal.buyer, restored), nil
 }
 
+// finds reports whether the run's ruleset finds a value in a document.
+func (b *BuyerView) finds(document json.RawMessage) bool {
+	return b.rules != nil && !bytes.Equal(b.rules.RedactJSON(document), document)
+}
+
 // view reads this node's copy of the store, which is at least as new as the events.
 func (b *BuyerView) view(ctx context.Context, read func(storage.Snapshot) error) error {
 	return b.seller.Store.View(ctx, storage.Read{Consistency: storage.Stale}, read)
 }
 
-// load reads what the buyer has sent, and the ruleset of the run's model.
+// load reads what the buyer has sent and the ruleset of the run's model, unless they have been read.
 func (b *BuyerView) load(ctx context.Context) error {
+	if b.journal != nil {
+		return nil
+	}
+
 	var journal *journalValues
 	var policyID string
 	err := b.view(ctx, func(r storage.Snapshot) error {

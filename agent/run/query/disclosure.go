@@ -99,11 +99,11 @@ func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 	view := &originView{s: s, Keys: state.KeysOf(tenantID, runID)}
 	values := s.seller.ViewOf(view.Keys)
 	return func(ctx context.Context, frames []byte) ([]byte, error) {
-		hasCalls := true
+		full := true
 
 		// This node's copy is at least as new as the frames.
 		err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) (err error) {
-			hasCalls = mentions(frames, event.RunWaiting)
+			full = false
 			if view.inbound.Stream {
 				frames, err = w.withDeltas(frames)
 			} else {
@@ -111,8 +111,10 @@ func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 			}
 			return err
 		})
+
+		hasCalls := full || mentions(frames, event.RunWaiting)
 		if err == nil && hasCalls {
-			frames, err = values.Frames(ctx, frames)
+			frames, err = values.Frames(ctx, frames, full)
 		}
 		if err != nil {
 			return nil, err
