@@ -94,9 +94,6 @@ func (c *Client) Rulesets() *List[Ruleset] {
 
 // PutRuleset creates a ruleset, or replaces the one with this id.
 func (c *Client) PutRuleset(ctx context.Context, policyID string, r Ruleset) (*Ruleset, error) {
-	if r.Redact == nil {
-		r.Redact = []string{}
-	}
 	return change[Ruleset](ctx, c, http.MethodPut, "ruleset", "/v1/policy/rulesets/{policy_id}", map[string]any{"ruleset": r}, policyID)
 }
 
