@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -257,6 +258,7 @@ func (n *Node) openRuns() {
 		Placer:        w.placer,
 		Files:         file.AnyType{Service: w.files},
 		FilePolicy:    w.gateway,
+		Repeatable:    n.repeatable,
 		CheckValue:    n.checkValue,
 		Principals:    w.directory,
 		Peerings:      forward.Grants{},
@@ -315,6 +317,13 @@ func (n *Node) openSchedules() {
 
 	w.schedules = schedule.New(o)
 	n.down.close("schedules", w.schedules.Close)
+}
+
+// repeatable reports whether a call of a tenant's tool may be repeated. That of a deleted tool may not.
+func (n *Node) repeatable(ctx context.Context, tenantID, toolID string, input json.RawMessage) bool {
+	t, _, err := n.w.catalog.GetTool(ctx, storage.Read{Consistency: storage.Stale}, tenantID, toolID)
+
+	return err == nil && n.w.tools.Repeatable(t, input)
 }
 
 // hasFeature reports whether the cluster's store version has a feature.

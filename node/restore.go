@@ -36,6 +36,19 @@ type renewal struct {
 	JoinSecret *registry.JoinSecret `json:"join_secret,omitempty"`
 }
 
+// preventRepetitions keeps a cluster that has lost its latest writes from having their effects again. In a
+// drill, its permissions decide what may have effects.
+func (n *Node) preventRepetitions(ctx context.Context) error {
+	if n.drill() != nil {
+		return nil
+	}
+
+	if err := n.w.runs.Reviewer.EndRepeating(ctx); err != nil {
+		return err
+	}
+	return n.w.schedules.SkipMissed(ctx)
+}
+
 // renewed applies a pending renewal to the store, once this node leads the remaining cluster.
 func (n *Node) renewed(ctx context.Context) error {
 	var r renewal
@@ -63,6 +76,9 @@ func (n *Node) renewed(ctx context.Context) error {
 		err = n.w.runs.Reviewer.EndRestored(ctx)
 	} else {
 		err = n.w.ledger.Rewind(ctx)
+	}
+	if err == nil {
+		err = n.preventRepetitions(ctx)
 	}
 	if err != nil {
 		return err

@@ -160,7 +160,10 @@ func (s *Simulated) Renew(ctx context.Context, record registry.Cluster) error {
 	if _, _, err := w.commands.members.Reset.Do(ctx, w.store, "", reset); err != nil {
 		return err
 	}
-	return w.runs.Reviewer.EndRestored(ctx)
+	if err := w.runs.Reviewer.EndRestored(ctx); err != nil {
+		return err
+	}
+	return s.n.preventRepetitions(ctx)
 }
 
 // Serve starts the workers, and the federation listener with its handler wrapped in tap.

@@ -49,7 +49,7 @@ func (s *State) passEnd() {
 	misfits := s.misfits
 	*s = State{
 		plan: s.plan, messages: s.messages, turns: s.turns, calls: s.calls,
-		unreported: s.unreported, undecided: s.undecided, answer: s.answer, unrestored: s.unrestored, acted: s.acted,
+		unreported: s.unreported, undecided: s.undecided, answer: s.answer, unrestored: s.unrestored,
 		marked:  s.marked,
 		context: contextState{Window: s.context.Window, start: s.context.start, summarized: s.context.summarized},
 	}

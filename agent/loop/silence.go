@@ -2,7 +2,6 @@ package loop
 
 import (
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -30,44 +29,4 @@ func (s *State) reminder() []model.Message {
 		return nil
 	}
 	return []model.Message{{Role: "user", Content: reminderText}}
-}
-
-// hasActed reports whether a call with this outcome may have had an effect that a new run would repeat.
-func (s *State) hasActed(c *toolCall, outcome *payload.ToolCallCompleted) bool {
-	replayed := s.plan.Recording != nil
-	undelivered := outcome.Error != nil && outcome.Error.Undelivered()
-	refused := undelivered || outcome.Status == StatusDenied
-	if replayed || refused || c.ToolID == tool.Ask || c.ToolID == tool.Wait {
-		return false
-	}
-
-	arguments := c.Arguments
-	if c.requested != nil {
-		arguments = c.requested.Input
-	}
-
-	t := s.allowed(c.ToolID)
-	return t == nil || !s.plan.Repeatable(t, arguments)
-}
-
-// markActed returns the error of a run. If its model has stayed silent after a tool has acted, it
-// doesn't advise to try again, whatever has ended the last attempt.
-func (s *State) markActed(failure *payload.Error) *payload.Error {
-	const warning = " A tool of the run has already acted, so a new run may repeat its effect."
-
-	if !s.acted {
-		return failure
-	}
-
-	marked := *failure
-	marked.Retryable = false
-	switch {
-	case isEmptyAnswer(failure):
-		marked.Message = "The model returned neither an answer nor a tool call." + warning
-	case s.silent:
-		marked.Message += " Before that, the model had answered a tool's result with nothing." + warning
-	default:
-		return failure
-	}
-	return &marked
 }

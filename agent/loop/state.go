@@ -162,7 +162,6 @@ type State struct {
 	toolStep      openStep    // begun for the tool call that the next event announces
 	unreported    bool        // a tool call has an unknown outcome, and the model has not answered since
 	silent        bool        // the model has answered the latest results of tools with nothing
-	acted         bool        // a tool call that isn't repeatable has reached its tool
 	// undecided holds the effect ids of calls that failed and that the model may make again, by effectOf.
 	undecided map[string]string
 	answer    *payload.Output

@@ -314,7 +314,6 @@ func (s *State) fail(now time.Time, failure *payload.Error) Action {
 		mayHaveActed := open && acts && !s.repeatable(c)
 		return c.awaitsTask() || mayHaveActed
 	}
-	failure = s.markActed(failure)
 	if s.plan.ForPartner {
 		failure = s.plan.forPartner(s.markRefusal(failure))
 	}

@@ -74,7 +74,6 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 	if s.plan.Recording != nil {
 		s.plan.Recording.Take(s.recorded(c))
 	}
-	s.acted = s.acted || s.hasActed(c, body)
 	c.unsent = false
 	c.running, c.outside, c.status, c.outcome = false, nil, StatusOK, body
 	if body.Status != StatusOK {
@@ -261,6 +260,7 @@ func (s *State) toolReturned(in Outcome) {
 // toolDone records the end of an open tool call and of its step.
 func (s *State) toolDone(now time.Time, c *toolCall, status string, body *payload.ToolCallCompleted) {
 	body.CallID, body.ToolID, body.Status = c.CallID, c.ToolID, status
+	body.Acted = s.hasActed(c, body)
 	s.settlePrice(c, !c.unsent) // it is still reserved if the call's worker was lost, or if the run has moved
 	s.fact(s.entryOf(&c.step, now, event.ToolCallCompleted, body))
 	s.closeStep(now, &c.step, c.status)

@@ -197,7 +197,16 @@ type ToolCallCompleted struct {
 	Error      *Error          `json:"error"`
 	// By is the principal who gave the outcome, if it came from outside.
 	By Text `json:"by,omitempty"`
+	// Acted says that the call isn't repeatable, and has reached its tool.
+	Acted bool `json:"acted,omitempty"`
 	Attachments
+}
+
+// Reached reports whether the call may have reached its tool.
+func (p *ToolCallCompleted) Reached() bool {
+	undelivered := p.Error != nil && p.Error.Undelivered()
+
+	return !undelivered && p.Status != "denied"
 }
 
 // ToolCallDecided is the payload of tool.call.decided. It comes before tool.call.requested, because the call may have no effect before.

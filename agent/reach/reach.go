@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
@@ -32,6 +33,8 @@ type Set struct {
 	Tools map[string]bool
 	// Memory has each use of memory by one of the agents.
 	Memory []Memory
+	// Effects has each use of a tool that isn't idempotent by one of the agents, apart from calls of agents.
+	Effects []Effect
 	// UsesPrincipal is set if a tool is told the principal that has created the run, or uses its login.
 	UsesPrincipal bool
 	// PersonalServers has the ids of the MCP servers that are called with that principal's own login.
@@ -47,6 +50,12 @@ type Agent struct {
 	Defined bool
 	// Organizations are those that the tools which call it name as its executor.
 	Organizations []string
+}
+
+// Effect is an agent's use of a tool whose calls may have effects in other systems.
+type Effect struct {
+	AgentID string
+	Tool    *agent.Tool
 }
 
 // Memory is an agent's use of memory through one tool.
@@ -82,6 +91,23 @@ func Of(r storage.Reader, definitions Definitions, tenantID string, agentIDs ...
 // HasAgent reports whether the agent is reached.
 func (s *Set) HasAgent(agentID string) bool {
 	return slices.ContainsFunc(s.Agents, func(a Agent) bool { return a.ID == agentID })
+}
+
+// Unapproved returns the tools with effects that a run with this tooling may call without a person's
+// approval. A tool with auto_approve is among them if byRule is set.
+func (s *Set) Unapproved(tooling *run.Tooling, byRule bool) (tools []*agent.Tool) {
+	for _, e := range s.Effects {
+		t := e.Tool
+		leftOut := e.AgentID == s.Agents[0].ID && tooling.Allowlist != nil && !t.In(tooling.Allowlist)
+		passesByRule := byRule && len(t.AutoApprove) > 0
+		guardedByTool := t.Approval == agent.Always && !passesByRule
+		guardedByRun := tooling.ApproveAll || t.In(tooling.RequireApproval)
+
+		if !leftOut && !t.In(tooling.Denymap) && !guardedByTool && !guardedByRun {
+			tools = append(tools, t)
+		}
+	}
+	return tools
 }
 
 // SharedNamespaces returns the namespaces that all callers share. The list is sorted, and never nil.
@@ -143,7 +169,7 @@ func (w *walk) visit(position int) error {
 
 // resolve returns the tools that an id stands for, which are several for a server.
 func (w *walk) resolve(toolID string) ([]agent.Tool, error) {
-	if isKV(toolID) { // built-in tools aren't stored
+	if isKV(toolID) || toolID == tool.HTTPFetch { // built-in tools aren't stored
 		return []agent.Tool{{ID: toolID}}, nil
 	}
 	if tools, known := w.resolved[toolID]; known {
@@ -179,6 +205,8 @@ func (w *walk) addTool(a *agent.Agent, t *agent.Tool) {
 	}
 	if isKV(t.ID) || t.Kind == agent.KindSearch {
 		w.addMemory(a, t)
+	} else if !t.Idempotent && t.Kind != tool.KindAgent {
+		w.Effects = append(w.Effects, Effect{AgentID: a.ID, Tool: t})
 	}
 }
 

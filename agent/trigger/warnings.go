@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/reach"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
@@ -34,15 +32,8 @@ func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID
 	}
 
 	var exposed []string
-	for _, a := range reached.Agents {
-		for _, t := range toolsOf(r, definitions, tenantID, a.ID) {
-			if !isAllowed(&t, &req.Tooling, a.ID == agentID) {
-				continue
-			}
-			if isExposed(&t, &req.Tooling) {
-				exposed = append(exposed, t.ID)
-			}
-		}
+	for _, t := range reached.Unapproved(&req.Tooling, false) {
+		exposed = append(exposed, t.ID)
 	}
 
 	return append(loginWarnings(agentID, reached.PersonalServers), exposureWarnings(agentID, exposed)...)
@@ -71,36 +62,4 @@ func loginWarnings(agentID string, personalServers []string) []string {
 	return []string{fmt.Sprintf("The trigger's runs use your personal login at %s. Whoever has the trigger's secret "+
 		"or writes an event's text may be able to make %s use your account.",
 		fault.Enumerate(personalServers), agentID)}
-}
-
-// toolsOf returns an agent's stored tools, and the only built-in tool that has outside effects.
-func toolsOf(r storage.Reader, definitions reach.Definitions, tenantID, agentID string) (tools []agent.Tool) {
-	a, err := definitions.Agent(r, tenantID, agentID)
-	if err != nil {
-		return nil
-	}
-
-	for _, toolID := range a.ToolIDs {
-		stored, _ := definitions.StoredTools(r, tenantID, toolID)
-		tools = append(tools, stored...)
-		if toolID == tool.HTTPFetch {
-			tools = append(tools, agent.Tool{ID: toolID})
-		}
-	}
-	return tools
-}
-
-func isListed(t *agent.Tool, ids []string) bool {
-	return slices.Contains(ids, t.ID) || slices.Contains(ids, t.Server)
-}
-
-func isAllowed(t *agent.Tool, tooling *run.Tooling, ofFirstAgent bool) bool {
-	leftOut := ofFirstAgent && tooling.Allowlist != nil && !isListed(t, tooling.Allowlist)
-	return !leftOut && !isListed(t, tooling.Denymap)
-}
-
-func isExposed(t *agent.Tool, tooling *run.Tooling) bool {
-	harmless := t.Idempotent || t.Kind == tool.KindAgent // the called agent's tools are checked instead
-	needsApproval := t.Approval == agent.Always || tooling.ApproveAll || isListed(t, tooling.RequireApproval)
-	return !harmless && !needsApproval
 }

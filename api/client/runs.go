@@ -198,6 +198,8 @@ type Run struct {
 	// TriggerID is the trigger whose event has started the run, and RetriedBy the run that does its work again.
 	TriggerID string `json:"trigger_id,omitempty"`
 	RetriedBy string `json:"retried_by,omitempty"`
+	// Acted says that a call which isn't repeatable has reached its tool, so that a retry may repeat its effect.
+	Acted bool `json:"acted,omitempty"`
 
 	// Unrestored counts the placeholders that Output has in place of their values.
 	Unrestored int `json:"unrestored_placeholders,omitempty"`

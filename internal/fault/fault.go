@@ -116,6 +116,10 @@ func (e *Error) Unknown() *Error { return e.With("outcome", "unknown") }
 // Uncertain reports whether the action may have had its effect; see Unknown.
 func (e *Error) Uncertain() bool { return e.Details["outcome"] == "unknown" }
 
+// DetailActed is the detail of a run's error which says that one of the run's tools has had an effect.
+// The error is then never Retryable.
+const DetailActed = "acted"
+
 // TooLarge records that a service has done its work, but that its response exceeded a limit of the
 // node. The error is then never Retryable.
 func (e *Error) TooLarge() *Error { return e.With("response_too_large", true) }
@@ -126,7 +130,7 @@ func (e *Error) ResponseTooLarge() bool { return e.Details["response_too_large"]
 // Retryable reports whether the same request may be sent again unchanged: its code allows that, the
 // failed one has had no effect, and its response wasn't too large.
 func (e *Error) Retryable() bool {
-	return e.Code.Retryable() && !e.Uncertain() && !e.ResponseTooLarge()
+	return e.Code.Retryable() && !e.Uncertain() && e.Details[DetailActed] != true && !e.ResponseTooLarge()
 }
 
 // After sets RetryAfter and returns the same error.

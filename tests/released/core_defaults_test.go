@@ -2,6 +2,8 @@ package released_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +16,7 @@ import (
 // as before at every member until the upgrade is final, and the new defaults must apply afterwards.
 func TestReleased_CoreDefaults(t *testing.T) {
 	t.Parallel()
-	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 3)
+	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 3, "--tool-networks=127.0.0.1")
 	root := c.Admin(t, 0)
 	owner, guest := harness.NewTenant(t, root, nil), harness.NewTenant(t, root, nil)
 
@@ -36,6 +38,14 @@ func TestReleased_CoreDefaults(t *testing.T) {
 	owner.Want(t, 201, "PUT", "/v1/agents/agt_typo", `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.pya"]}}`)
 	owner.Want(t, 201, "PUT", "/v1/schedules/sch_wide",
 		`{"schedule":{"cron":"*/90 0 29 2 *","run_request":{"agent_id":"agt_notes","input":{"type":"text","text":"hello"}}}}`)
+
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
+	t.Cleanup(server.Close)
+	owner.Want(t, 201, "PUT", "/v1/tools/tool.pay", harness.JSON(`{"tool":{"kind":"http","config":{"url":%q}}}`, server.URL))
+	owner.Want(t, 201, "PUT", "/v1/agents/agt_shop", `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.pay","tool.echo"]}}`)
+	paid, read := owner.Ask(t, "agt_shop", "/call tool.pay {}"), owner.Ask(t, "agt_shop", "/call tool.echo {}")
+	completes(t, owner.Client, paid)
+	completes(t, owner.Client, read)
 
 	// run returns the journal of a user's run that is created at a member.
 	run := func(n *harness.Node, agentID, user, text string) string {
@@ -92,6 +102,9 @@ func TestReleased_CoreDefaults(t *testing.T) {
 	}
 	root.Want(t, 200, "PUT", "/v1/admin/backends/visited", harness.JSON(`{"backend":{%s,"exclusive":false}}`, backend))
 	want(warnings(), "visited", false)
+
+	want(string(owner.Want(t, 200, "GET", "/v1/runs/"+paid, nil).Body), `"acted":true`, true)
+	want(string(owner.Want(t, 200, "GET", "/v1/runs/"+read, nil).Body), `"acted"`, false)
 
 	n := c.Nodes[0]
 	run(n, "agt_notes", "ann", put("final"))

@@ -119,6 +119,9 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 		return err
 	}
 	before := st.TotalSpend()
+	if err := st.NoteEffect(tx, event.Type(v.Type), v.Payload); err != nil {
+		return err
+	}
 	if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())
 	}

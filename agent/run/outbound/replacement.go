@@ -125,6 +125,7 @@ func replaceRun(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replace
 	}
 	heir := a.NewState(tx, tenant, &options)
 	heir.MaxWaitMS = left.HardDeadline() - left.DeadlineMS
+	heir.Effects = st.Effects
 	heir.HasWaited = true // so that its creator's rights are looked up again
 	if err := inheritRemainder(tx, heir, st, &options, next.Targets); err != nil {
 		return err

@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"go.uber.org/zap"
@@ -26,7 +27,9 @@ type Options struct {
 	Peerings run.Peerings
 	// Seller, if set, keeps this organisation's values out of the tool calls that they see.
 	Seller *placeholder.Seller
-	Logger *zap.Logger
+	// Repeatable reports whether a call of a tenant's tool may be repeated. Without it, none may.
+	Repeatable func(ctx context.Context, tenantID, toolID string, input json.RawMessage) bool
+	Logger     *zap.Logger
 }
 
 // Service reads and lists runs. It is safe for concurrent use.
@@ -35,12 +38,16 @@ type Service struct {
 	stackID, org string
 	peerings     run.Peerings
 	seller       *placeholder.Seller
+	repeatable   func(context.Context, string, string, json.RawMessage) bool
 	log          *zap.Logger
 }
 
 // New returns a Service.
 func New(o Options) *Service {
-	return &Service{store: o.Store, stackID: o.StackID, org: o.Organization, peerings: o.Peerings, seller: o.Seller, log: o.Logger}
+	return &Service{
+		store: o.Store, stackID: o.StackID, org: o.Organization, peerings: o.Peerings, seller: o.Seller,
+		repeatable: o.Repeatable, log: o.Logger,
+	}
 }
 
 // Get returns one run with its input, or fault.NotFound.
@@ -52,7 +59,14 @@ func (s *Service) Get(ctx context.Context, r storage.Read, tenantID, runID strin
 		if !id.Valid(runID) {
 			return state.ErrNoRun()
 		}
-		out, err = ReadRun(v, state.KeysOf(tenantID, runID), true)
+
+		st, rec, req, err := readParts(v, state.KeysOf(tenantID, runID))
+		if err != nil {
+			return err
+		}
+		if out, err = assemble(v, st, rec, req, true); err == nil && st.Effects == state.EffectsUnrecorded {
+			s.deriveEffects(ctx, v, st, out)
+		}
 		return err
 	})
 	return out, index, err
@@ -130,6 +144,7 @@ func assemble(r storage.Reader, st *state.State, rec *state.Record, req *run.Req
 		PrincipalName:    rec.Auth.Principal.DisplayName,
 		TriggerID:        rec.TriggerID,
 		RetriedBy:        st.RetriedBy,
+		Acted:            st.Effects == state.Acted,
 		Replaces:         rec.Replaces,
 		Candidate:        st.Candidate,
 		ReplayOf:         st.ReplayOf,

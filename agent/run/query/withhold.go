@@ -162,7 +162,7 @@ func (w *withholding) toolCall(v *event.View) any {
 	case event.ToolCallCompleted:
 		p := history.DecodePayload[payload.ToolCallCompleted](v)
 		out := payload.ToolCallCompleted{
-			CallID: p.CallID, ToolID: withheldTool, Status: p.Status, DurationMS: p.DurationMS, Error: w.error(p.Error),
+			CallID: p.CallID, ToolID: withheldTool, Status: p.Status, DurationMS: p.DurationMS, Error: w.error(p.Error), Acted: p.Acted,
 		}
 		if w.origin.HasPrincipal(string(p.By)) {
 			if out.By = p.By; p.ToolID == agent.Ask {
@@ -213,6 +213,7 @@ type finalPayload struct {
 	TotalUsage     *payload.Usage  `json:"total_usage,omitempty"`
 	UnsettledUsage *payload.Usage  `json:"unsettled_usage,omitempty"`
 	Unreachable    bool            `json:"unreachable,omitempty"`
+	Acted          bool            `json:"acted,omitempty"`
 }
 
 // final reduces the event that ends a run.
@@ -220,6 +221,7 @@ func (w *withholding) final(v *event.View) finalPayload {
 	p := history.DecodePayload[finalPayload](v)
 	out := finalPayload{Status: p.Status, TotalUsage: withoutCost(p.TotalUsage), UnsettledUsage: withoutCost(p.UnsettledUsage)}
 	out.Unreachable = p.Unreachable
+	out.Acted = p.Acted
 	switch event.Type(v.Type) {
 	case event.RunCompleted:
 		out.Output = p.Output
@@ -274,6 +276,11 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 		if value, ok := e.Details[name]; ok {
 			out.Details[name] = value
 		}
+	}
+	if e.Details[fault.DetailActed] == true {
+		out.Details[fault.DetailActed] = true
+		out.Retryable = false
+		out.Message += " A tool of the run has already acted, so a new run may repeat its effect."
 	}
 	return out
 }

@@ -30,12 +30,21 @@ func (rv *Reviewer) EndRestored(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	return rv.end(ctx, runs, func(args *reviewArgs, k state.Keys) bool {
+		args.Restored = rv.brokenLinks(ctx, k)
+		return args.Restored != nil
+	})
+}
+
+// end ends those of the runs for which setReason, which completes the command's arguments, reports true.
+func (rv *Reviewer) end(ctx context.Context, runs []state.Keys, setReason func(*reviewArgs, state.Keys) bool) error {
 	for part := range slices.Chunk(runs, state.BatchSize) {
 		failures := make([]error, len(part))
 		var wg sync.WaitGroup
 		for i, k := range part {
 			args := reviewArgs{TenantID: k.TenantID, RunID: k.RunID, EventID: id.New(id.Event)}
-			if args.Restored = rv.brokenLinks(ctx, k); args.Restored == nil {
+			if !setReason(&args, k) {
 				continue
 			}
 			wg.Go(func() { // concurrent commands share a synced write

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/inbound"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -30,6 +31,7 @@ type Reviewer struct {
 	store    storage.Store
 	commands *Commands
 	runs     *service.Service
+	agents   *agent.Commands
 	peerings run.Peerings
 	task     *leader.Task
 	existing existing
@@ -40,8 +42,10 @@ type Reviewer struct {
 const restFactor = 4
 
 // NewReviewer registers the task with store, which must not have been started. peerings may be nil.
-func NewReviewer(store storage.Store, c *Commands, runs *service.Service, peerings run.Peerings, log *zap.Logger) *Reviewer {
-	rv := &Reviewer{store: store, commands: c, runs: runs, peerings: peerings}
+func NewReviewer(
+	store storage.Store, c *Commands, runs *service.Service, agents *agent.Commands, peerings run.Peerings, log *zap.Logger,
+) *Reviewer {
+	rv := &Reviewer{store: store, commands: c, runs: runs, agents: agents, peerings: peerings}
 	rv.task = leader.Start(leader.Options{Store: store, Name: "run_review", Pass: rv.reviewAll, End: rv.existing.reset, Logger: log})
 
 	rv.existing.changed = rv.task.Wake
@@ -106,7 +110,12 @@ func (rv *Reviewer) EndWaiting(ctx context.Context, peeringID string) {
 
 // toReview returns the unfinished runs that cross organisations, or have no entry in the deadline
 // index: release 7bed3b09 removed that of a run with a timer for the year 1970.
-func (rv *Reviewer) toReview(ctx context.Context) (runs []state.Keys, err error) {
+func (rv *Reviewer) toReview(ctx context.Context) ([]state.Keys, error) {
+	return rv.unfinished(ctx, func(st *state.State) bool { return st.Remote.Crosses() || unscheduled(st) })
+}
+
+// unfinished returns the unfinished runs that are wanted.
+func (rv *Reviewer) unfinished(ctx context.Context, wanted func(*state.State) bool) (runs []state.Keys, err error) {
 	err = rv.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		tenants, err := tenancy.TenantIDs(r)
 		for _, tenantID := range tenants {
@@ -116,7 +125,7 @@ func (rv *Reviewer) toReview(ctx context.Context) (runs []state.Keys, err error)
 			}
 			for _, runID := range open {
 				st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
-				if err == nil && (st.Remote.Crosses() || unscheduled(st)) {
+				if err == nil && wanted(st) {
 					runs = append(runs, st.Keys)
 				}
 			}
@@ -209,6 +218,8 @@ type reviewArgs struct {
 	Revoked  bool   `json:"revoked"` // its peering
 	// Restored is set if a restore has broken its link to another organisation.
 	Restored *restoration `json:"restored,omitempty"`
+	// MayRepeat is set if the run could repeat an effect that the store has lost.
+	MayRepeat bool `json:"may_repeat,omitempty"`
 	// Limit is that of its grant, if an old store has another one.
 	Limit *int64 `json:"limit,omitempty"`
 }
@@ -227,6 +238,8 @@ func evalReview(tx storage.Tx, a reviewArgs) (none struct{}, err error) {
 		case st.Status.Final():
 		case a.Restored != nil && st.Remote.Crosses():
 			return endRestored(tx, st, a.EventID, a.Restored)
+		case a.MayRepeat:
+			return endRepeating(tx, st, a.EventID)
 		case unscheduled(st):
 			state.ScheduleCheckNow(tx, st.Keys)
 		case st.Remote.ToPeer():

@@ -170,6 +170,13 @@ func (a *CreateArgs) NewState(tx storage.Tx, tenant *tenancy.Tenant, o *run.RunO
 	}
 	st.SetOptions(o)
 	st.PersonWaitMS = a.PersonWaitMS
+
+	if a.source != nil {
+		st.Effects = a.source.Effects
+	} else if feature.SafeDefaults.Require(tx) == nil {
+		st.Effects = state.NoEffects
+	}
+
 	if a.Forwarding != nil {
 		st.MaxWaitMS = a.Forwarding.MaxWaitMS(o)
 	}

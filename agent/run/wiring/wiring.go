@@ -85,6 +85,7 @@ type Options struct {
 	Principals  run.Principals
 	Peerings    run.Peerings
 	Checks      service.Checks
+	Repeatable  func(ctx context.Context, tenantID, toolID string, input json.RawMessage) bool
 	CheckValue  func(schema, value json.RawMessage) error
 	StillServed func(ctx context.Context, a *run.Assignment, c run.QueuedCall) (bool, error)
 	Grace       time.Duration
@@ -126,7 +127,8 @@ func New(o Options) *Parts {
 		seller = &placeholder.Seller{Store: o.Store, Tenants: c.tenants, Agents: c.agents, Rulesets: o.Rulesets}
 	}
 	p.Query = query.New(query.Options{
-		Store: o.Store, StackID: o.StackID, Organization: o.Organization, Peerings: o.Peerings, Seller: seller, Logger: log,
+		Store: o.Store, StackID: o.StackID, Organization: o.Organization, Peerings: o.Peerings, Seller: seller,
+		Repeatable: o.Repeatable, Logger: log,
 	})
 	p.Service = service.New(service.Options{
 		Store: o.Store, Commands: c.Runs, Queries: p.Query, Screener: screener,
@@ -153,7 +155,7 @@ func New(o Options) *Parts {
 		Store: o.Store, Commands: c.Reconcile, QueueCommands: o.QueueCommands, Grace: o.Grace,
 		Resumed: o.Resumed, Now: o.Now, OwnSession: o.OwnSession, Logger: log,
 	})
-	p.Reviewer = reconcile.NewReviewer(o.Store, c.Reconcile, p.Service, o.Peerings, log)
+	p.Reviewer = reconcile.NewReviewer(o.Store, c.Reconcile, p.Service, c.agents, o.Peerings, log)
 	p.Trends = trend.NewCounter(o.Store, c.trend, log)
 	return p
 }

@@ -6934,6 +6934,7 @@ components:
         approver_names: {type: object, additionalProperties: {type: string}, description: "Not in lists: the names of those who have resolved its calls, by principal id."}
         trigger_id: {type: string, description: The trigger whose event has started it.}
         retried_by: {type: string, description: The latest run that was created to do its work again.}
+        acted: {type: boolean, description: "A call that isn't repeatable has reached its tool, so a retry may repeat its effect. Lists lack it for runs from below store version 22."}
         resume_of: {type: string, description: The run that it continues.}
         input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
         buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
@@ -7942,6 +7943,7 @@ components:
         status: {type: string, enum: [ok, error, timeout, denied]}
         output: {x-agentos-untyped: any JSON, description: Any JSON; null when there is none.}
         truncated: {type: boolean, description: The output was longer than 256 KiB; here is its beginning.}
+        acted: {type: boolean, description: "The call isn't repeatable, and has reached its tool."}
         session_lost: {type: boolean, description: "The call was made in a new session with its MCP server, because the run's former one is gone."}
         images:
           type: array
@@ -8105,6 +8107,7 @@ components:
       type: object
       required: [status, output]
       properties:
+        acted: {type: boolean, description: "Of a peer's run: it has had an effect."}
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
@@ -8119,6 +8122,7 @@ components:
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
         fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
+        acted: {type: boolean, description: "Of a peer's run: it has had an effect."}
         unreachable: {type: boolean, description: "Of a peer's run or a child run: it ended while nobody worked on a call that it waited for."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
@@ -8130,6 +8134,7 @@ components:
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
         fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
+        acted: {type: boolean, description: "Of a peer's run: it has had an effect."}
         unreachable: {type: boolean, description: "Of a peer's run or a child run: it ended while nobody worked on a call that it waited for."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}

@@ -381,5 +381,8 @@ func (c *CallRecord) completed() *payload.ToolCallCompleted {
 		}
 	}
 	c.polled.complete(p)
+
+	atTool := c.Needs == run.NeedsResult || c.polled != nil
+	p.Acted = atTool && !c.Repeatable && p.Reached()
 	return p
 }

@@ -57,6 +57,7 @@ type State struct {
 	Position
 	family
 	billing
+	Effects Effects
 	variant
 	resumption
 	retries
@@ -111,8 +112,8 @@ func (st *State) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote.flags))
-	hasPersonWait := st.personWait != (personWait{})
-	hasRetries := st.retries != (retries{}) || hasPersonWait
+	hasEffectsOrWait := st.personWait != (personWait{}) || st.Effects != EffectsUnrecorded
+	hasRetries := st.retries != (retries{}) || hasEffectsOrWait
 	resumes := st.resumption != (resumption{}) || st.Moves.Any() || hasRetries
 	varies := st.variant != (variant{}) || resumes
 	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
@@ -149,8 +150,9 @@ func (st *State) encode() []byte {
 	if hasRetries {
 		b = field.Bool(field.String(b, st.RetriedBy), st.InputIndexed)
 	}
-	if hasPersonWait {
+	if hasEffectsOrWait {
 		b = field.Int(field.Int(b, st.PersonWaitMS), st.personSinceMS)
+		b = field.Uint(b, uint64(st.Effects))
 	}
 	return b
 }
@@ -185,6 +187,7 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	st.Moves = run.ReadMoves(&in)
 	st.retries = retries{RetriedBy: in.String(), InputIndexed: in.Bool()}
 	st.personWait = personWait{PersonWaitMS: in.Int(), personSinceMS: in.Int()}
+	st.Effects = Effects(in.Uint())
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, ErrDamaged("state", k, err)
 	}
@@ -275,6 +278,14 @@ func (st *State) QueueItem() queue.Item {
 // Append adds one event to the journal and updates the progress.
 func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 	at, before := tx.Now(), st.TotalSpend()
+	if err := st.NoteEffect(tx, d.Type, d.Payload); err != nil {
+		return err
+	}
+	d, err := st.withEffects(d)
+	if err != nil {
+		return err
+	}
+
 	if d.Type.Final() && st.Remote.FromPeer() && st.HasChildren {
 		final, err := *d, error(nil)
 		if final.Payload, err = st.withTotalUsage(d.Payload); err != nil {
@@ -295,7 +306,7 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 			return err
 		}
 	}
-	d, err := st.withUnreachable(tx, d)
+	d, err = st.withUnreachable(tx, d)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 func runsResumeCommand(a *cli.App) *cobra.Command {
 	var f runFlags
+	var confirmed bool
 	cmd := &cobra.Command{
 		Use: "resume RUN", Short: "Continue a failed or canceled run after its last completed step",
 		Long: `Create a run that continues a failed or canceled one, with the agent's current definition. Completed tool calls
@@ -30,17 +31,27 @@ The new run has the same limits, which count only its own work. Flags replace th
 				return err
 			}
 			defer c.Close()
+
+			// A key that may not read the run can still resume it, and the node refuses a second resumption.
+			old, unreadable := c.Concurrent(new(client.Answer)).GetRun(cmd.Context(), args[0])
+			if unreadable == nil && old.ResumedBy == "" && !confirmed {
+				if err := checkNotRepeated(cmd.Context(), c, old, f.key); err != nil {
+					return err
+				}
+			}
+
 			r, err := c.With(client.Call{IdempotencyKey: f.key}).ResumeRun(cmd.Context(), args[0], req.Options)
 			if err != nil {
 				return err
 			}
 
-			if old, err := c.Concurrent(new(client.Answer)).GetRun(cmd.Context(), args[0]); err == nil {
+			if unreadable == nil {
 				warnIfRetried(a, old, r)
 			}
 			return f.show(cmd.Context(), a, c, r)
 		},
 	}
 	f.addOptions(cmd)
+	cmd.Flags().BoolVar(&confirmed, "yes-really", false, "also resume a run whose retry has had effects, or may have")
 	return cmd
 }

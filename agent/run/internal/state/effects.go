@@ -1,0 +1,96 @@
+package state
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+)
+
+// Effects says whether a new run with the same request would repeat an effect.
+type Effects uint8
+
+// What is known about a run's effects.
+const (
+	// EffectsUnrecorded is for runs from below store version 22, of which only the journal can tell.
+	EffectsUnrecorded Effects = iota
+	// NoEffects: all calls so far were repeatable, or haven't reached their tools.
+	NoEffects
+	// Acted: a call that isn't repeatable has reached its tool, in the run, below it, or in a run that
+	// it resumes.
+	Acted
+)
+
+// actedMember is the member of tool.call.completed, and of a final event for a peer, that reports an effect.
+const actedMember = "acted"
+
+// SaysActed reports whether an event reports an effect.
+func SaysActed(t event.Type, body []byte) bool {
+	return (t == event.ToolCallCompleted || t.Final()) && string(JSONMember(body, actedMember)) == "true"
+}
+
+// NoteEffect marks the run and the runs above it if an event of its journal reports an effect.
+func (st *State) NoteEffect(tx storage.Tx, t event.Type, body []byte) error {
+	if st.Effects != NoEffects || !SaysActed(t, body) {
+		return nil
+	}
+	st.Effects = Acted
+
+	for parentID := st.ParentID; parentID != ""; {
+		parent, err := ReadState(tx, KeysOf(st.TenantID, parentID))
+		if Unreadable(err) {
+			return nil
+		}
+		if err != nil || parent.Effects != NoEffects {
+			return err
+		}
+
+		parent.Effects = Acted
+		parent.Save(tx)
+		parentID = parent.ParentID
+	}
+	return nil
+}
+
+// withEffects completes the final event of a run that has acted. Its error doesn't advise to retry, and
+// its origin learns of the effect, also if it gets no journal of the runs below.
+func (st *State) withEffects(d *event.Draft) (*event.Draft, error) {
+	if st.Effects != Acted || !d.Type.Final() {
+		return d, nil
+	}
+	final := *d
+
+	if raw := JSONMember(d.Payload, "error"); d.Type == event.RunFailed {
+		var failure payload.Error
+		if err := json.Unmarshal(raw, &failure); err != nil {
+			return nil, fault.Invalid("events", "The payload of the run.failed event is malformed.").Because(err)
+		}
+
+		marked, err := payload.Encode(AfterEffect(&failure))
+		if err != nil {
+			return nil, err
+		}
+		final.Payload = bytes.Replace(d.Payload, raw, marked, 1)
+	}
+
+	if st.Remote.FromPeer() {
+		final.Payload = slices.Concat(final.Payload[:len(final.Payload)-1], []byte(`,"`+actedMember+`":true}`))
+	}
+	return &final, nil
+}
+
+// AfterEffect returns the error of a run that has acted. An unknown outcome has its own advice.
+func AfterEffect(failure *payload.Error) *payload.Error {
+	if failure.Uncertain() || failure.Details[fault.DetailActed] == true {
+		return failure
+	}
+
+	marked := failure.With(fault.DetailActed, true)
+	marked.Retryable = false
+	marked.Message += " A tool of the run has already acted, so a new run may repeat its effect; resume the run instead."
+	return marked
+}
