@@ -41,9 +41,9 @@ func TestOrdering_ChangesApplyAtOnce(t *testing.T) {
 			t.Logf("round %d, with a revoked key: %d %.200s", i, answer.Status, answer.Body)
 		}
 
-		ruleset := []string{`,"redact":"pol_default"`, ""}[i%2]
+		ruleset := []string{"pol_default", ""}[i%2]
 		admins[from].Want(t, 200, "PUT", "/v1/federation/routes/"+c.route,
-			harness.JSON(`{"route":{"match":{"agent_id":%q},"targets":[{"organization":"globex"}]%s}}`, c.there.Agent, ruleset))
+			harness.JSON(`{"route":{"match":{"agent_id":%q},"targets":[{"organization":"globex"}],"redact":%q}}`, c.there.Agent, ruleset))
 		runID := admins[to].Want(t, 201, "POST", "/v1/agents/"+c.there.Agent+"/runs",
 			harness.Body("Write to "+address, nil), "Prefer", "wait=60").Str("run.run_id")
 
