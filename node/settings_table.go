@@ -173,8 +173,8 @@ var sections = []struct {
 		},
 		{
 			Name: "postgres-content",
-			Doc: "Also copy each run's input, output, principal, user, labels and charge, unredacted, to the table run_content. " +
-				"Even without it, the table events has answers, tool arguments and tool results.",
+			Doc: "Also copy content, unredacted: each run's input, output, principal, user, labels and charge to the table " +
+				"run_content, and answers, tool arguments and tool results to the table events.",
 		},
 	}},
 	{"Limits", []Setting{

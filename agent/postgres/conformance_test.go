@@ -24,7 +24,8 @@ func newSink(t *testing.T, url string) *postgres.Sink {
 	}
 	store := mem.New(mem.Options{Registry: storage.NewRegistry()})
 	t.Cleanup(func() { store.Close() })
-	return postgres.New(postgres.Options{URLFile: file, ClusterID: "clu_a", Store: store, Runs: feedtest.Journals{}})
+	runs := feedtest.Journals{}
+	return postgres.New(postgres.Options{URLFile: file, ClusterID: "clu_a", Store: store, Runs: runs, Content: runs.Journal})
 }
 
 // TestSink_conformance runs the suite of sinks. Every row has to be readable by JSON operators.

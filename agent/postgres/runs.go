@@ -192,6 +192,9 @@ func (s *Sink) writeRuns(ctx context.Context, batch []runCopy) (refused []refuse
 	for i := range batch {
 		c := &batch[i]
 		for _, raw := range c.Events {
+			if c.content == nil {
+				raw = withoutContent(raw)
+			}
 			events = append(events, eventRow(&c.clusterID, c.Run, raw))
 		}
 		if c.content != nil {

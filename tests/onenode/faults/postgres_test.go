@@ -48,6 +48,13 @@ func TestPostgres_killed(t *testing.T) {
 	}) {
 		t.Errorf("the database has %s runs, events, records of their creation and refused rows, want %s", got, want)
 	}
+	const withText = `SELECT count(*) FROM agentos.events WHERE event::text ~ '"(odd|done|input|output|message)"'`
+	if n := p.Query(t, withText); n != "0" {
+		t.Errorf("%s events have content, want none without --postgres-content", n)
+	}
+	if n := p.Query(t, `SELECT count(*) FROM agentos.events WHERE event->'event'->'payload'->>'tool_id' = 'tool.echo'`); n == "0" {
+		t.Error("no event names its tool")
+	}
 	if gaps := p.Query(t, "SELECT count(*) FROM (SELECT max(sequence) - count(*) AS missing FROM agentos.audit GROUP BY cluster_id, tenant_id) a WHERE missing <> 0"); gaps != "0" {
 		t.Errorf("%s audit logs have gaps", gaps)
 	}
