@@ -33,7 +33,7 @@ func New(request *http.Request, body []byte, secrets ...string) *Body {
 			secrets = append(secrets, pair[strings.IndexByte(pair, '=')+1:])
 		}
 		for segment := range strings.SplitSeq(request.URL.EscapedPath(), "/") {
-			if len(segment) >= mask.MinInResult { // the addresses of webhooks have their key here
+			if len(segment) >= mask.MinOpaque { // the addresses of webhooks have their key here
 				secrets = append(secrets, segment)
 			}
 		}

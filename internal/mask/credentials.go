@@ -13,8 +13,13 @@ import (
 func ForServer(address string, headers map[string]string) *Set {
 	s := new(Set)
 	for name, value := range headers {
-		if namesCredential(name) {
-			s.addHeader(value)
+		switch {
+		case resemblesCredential(name):
+			s.addHeader(value, namesCredential(name))
+		case !slices.Contains([]string{"accept", "content-type", "user-agent"}, strings.ToLower(name)):
+			for word := range strings.FieldsSeq(value) {
+				s.addOpaque(name, word)
+			}
 		}
 	}
 
@@ -24,39 +29,40 @@ func ForServer(address string, headers map[string]string) *Set {
 	return s
 }
 
-// These words mark the name of a header or a query parameter as that of a credential. Some count only
-// at its end, because X-Auth-Email and author are no credentials.
-var (
-	credentialWords   = []string{"key", "token", "secret", "passw", "credential", "jwt", "bearer"}
-	credentialEndings = []string{"auth", "authorization", "authentication", "cookie", "signature"}
-)
+// addOpaque adds a value whose name says nothing about it. Many services take their keys under such names.
+func (s *Set) addOpaque(name, value string) {
+	words := wordsOf(strings.ToLower(name))
+	isID := len(words) > 0 && words[len(words)-1] == "id"
 
-func namesCredential(name string) bool {
-	name = strings.ToLower(name)
-	hasWord := slices.ContainsFunc(credentialWords, func(word string) bool { return strings.Contains(name, word) })
-	hasEnding := slices.ContainsFunc(credentialEndings, func(end string) bool { return strings.HasSuffix(name, end) })
-	return hasWord || hasEnding
+	if len(value) >= MinOpaque && !isID && !isOrdinary("", value) {
+		s.addEscaped(value, true)
+	}
 }
 
-// addHeader adds each word of a header's value, and the parts that a server may quote alone.
-func (s *Set) addHeader(value string) {
+// addHeader adds each word of a header's value, and the parts that a server may quote alone. named says
+// that the header's name is that of a credential, and doesn't only resemble one.
+func (s *Set) addHeader(value string, named bool) {
 	words := strings.FieldsFunc(value, func(r rune) bool { return unicode.IsSpace(r) || r == ';' || r == ',' })
 	pairs := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return !strings.Contains(word, "=") })
 
 	for _, word := range slices.Concat(words, strings.Fields(value)) {
-		name, parameter, _ := strings.Cut(strings.TrimRight(word, ";,"), "=") // as in a cookie
+		name, parameter, isPair := strings.Cut(strings.TrimRight(word, ";,"), "=") // as in a cookie
 		parameter = strings.Trim(parameter, `"`)
-		ordinary := isOrdinary(name, parameter)
+		pairIsSecret := isSecretPair(name, parameter)
 
 		// The only pair may as well be a key that contains an equals sign.
-		s.addPart(word, ordinary && len(pairs) > 1)
+		if isPair && len(pairs) > 1 {
+			s.add(word, pairIsSecret)
+		} else {
+			s.add(word, isSecret(word, named))
+		}
 		if !slices.Contains(words, word) {
 			continue
 		}
 
-		s.addEscaped(parameter, ordinary)
-		if _, secret, isPair := strings.Cut(word, ":"); isPair { // ID:SECRET
-			s.addPart(secret, ordinary)
+		s.addEscaped(parameter, pairIsSecret)
+		if _, secret, hasID := strings.Cut(word, ":"); hasID { // ID:SECRET
+			s.add(secret, isSecret(secret, named) && !isOrdinary(name, parameter))
 		}
 	}
 
@@ -65,13 +71,33 @@ func (s *Set) addHeader(value string) {
 	}
 }
 
+// isSecret reports whether results are searched for a value. If its name isn't that of a credential, only a
+// long value that isn't plain words counts. Otherwise either of the two is enough.
+func isSecret(value string, named bool) bool {
+	long := len(value) >= MinOpaque
+	opaque := !isOrdinary("", value)
+
+	if named {
+		return long || opaque
+	}
+	return long && opaque
+}
+
+// isSecretPair is isSecret for a cookie or a parameter, beside which ordinary ones are common.
+func isSecretPair(name, value string) bool {
+	if isOrdinary(name, value) {
+		return false
+	}
+	return isSecret(value, namesCredential(name) || looksRandom(value))
+}
+
 // addBasic adds the password of basic authentication, or the key that some APIs take as the user.
 func (s *Set) addBasic(encoded string) {
 	decoded, _ := base64.StdEncoding.DecodeString(encoded) // as far as it goes
 	user, password, _ := strings.Cut(string(decoded), ":")
 	s.Add(password)
 
-	if len(password) < MinInResult && looksRandom(user) {
+	if len(password) < MinOpaque && looksRandom(user) {
 		s.Add(user)
 	}
 }
@@ -79,29 +105,26 @@ func (s *Set) addBasic(encoded string) {
 func (s *Set) addURL(u *url.URL) {
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
 		name, value, _ := strings.Cut(pair, "=")
-		if namesCredential(name) || name == "sig" || name == "code" { // the last two are Azure's
-			s.addEscaped(value, isOrdinary(name, value))
+		if resemblesCredential(name) || name == "code" { // that is Azure's
+			s.addEscaped(value, isSecretPair(name, value))
+		} else {
+			s.addOpaque(name, value)
 		}
 	}
 
 	// A path may have a key, but as well an id that results need.
 	for segment := range strings.SplitSeq(u.Path, "/") {
-		if len(segment) >= MinInResult && looksRandom(segment) {
+		if len(segment) >= MinOpaque && looksRandom(segment) {
 			s.add(segment, false)
 		}
 	}
 }
 
 // addEscaped adds a value as it is written, and with its percent signs decoded.
-func (s *Set) addEscaped(value string, ordinary bool) {
+func (s *Set) addEscaped(value string, inResults bool) {
 	decoded, _ := url.PathUnescape(value) // it is empty if that fails
-	s.addPart(value, ordinary)
-	s.addPart(decoded, ordinary)
-}
-
-// addPart adds a part of a header or a query. An ordinary one is masked only in errors.
-func (s *Set) addPart(part string, ordinary bool) {
-	s.add(part, len(part) >= MinInResult && !ordinary)
+	s.add(value, inResults)
+	s.add(decoded, inResults)
 }
 
 // looksRandom reports whether a word has letters and digits, and is no e-mail address.

@@ -14,11 +14,13 @@ import (
 // Asterisks replace a credential.
 const Asterisks = "********"
 
-// The lengths of the shortest values that are masked, in bytes. Shorter ones, such as "Bearer", also
-// occur in plain text, which matters more in a result than in an error.
 const (
-	MinInError  = 8
-	MinInResult = 16
+	// MinInError is the length in bytes of the shortest values that are masked. Shorter ones, such as
+	// "Bearer", also occur in plain text. In results, that rules out longer plain words too.
+	MinInError = 8
+	// MinOpaque is the length from which a value that isn't plain words counts as a key whatever its name,
+	// and from which a credential is masked in results although it is plain words.
+	MinOpaque = 16
 )
 
 // Text returns text without those of the secrets that have at least MinInError bytes.

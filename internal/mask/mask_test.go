@@ -155,7 +155,18 @@ func TestForServer(t *testing.T) {
 		{"", "Cookie", "a-long-name-of-a-cookie=" + value, "a-long-name-of-a-cookie", false, false},
 		{"", "X-Project-Id", value, value, false, false},
 		{"", "X-Auth-Email", "ann.smith@example.com", "ann.smith@example.com", false, false},
-		{"https://a.example/customer-service-agent?project=" + value, "", "", "customer-service-agent " + value, false, false},
+		{"https://a.example/customer-service-agent?project_id=" + value, "", "", "customer-service-agent " + value, false, false},
+		{"https://a.example/?project=" + value, "", "", value, true, true},
+		{"https://a.example/?appid=0c1f5e7a9b3d4f6081a2c4e6b8d0f123", "", "", "0c1f5e7a9b3d4f6081a2c4e6b8d0f123", true, true},
+		{"https://a.example/?apikey=q7Zk2Lw9Xc4V", "", "", "q7Zk2Lw9Xc4V", true, true},
+		{"https://a.example/?region=eu-central-one-north", "", "", "eu-central-one-north", false, false},
+		{"", "X-Api-Key", "q7Zk2Lw9Xc4V", "q7Zk2Lw9Xc4V", true, true},
+		{"", "X-Space-Key", "correct-horse-battery", "correct-horse-battery", true, true},
+		{"", "X-Honeycomb-Team", "q7Zk2Lw9Xc4Vb8Nm1Rt5Yp3H", "q7Zk2Lw9Xc4Vb8Nm1Rt5Yp3H", true, true},
+		{"", "X-Metabase-Session", "38f4939c-ad7f-4cbe-ae54-30946daf8593", "38f4939c-ad7f-4cbe-ae54-30946daf8593", true, true},
+		{"", "X-Keycloak-Realm", "acme-production-realm", "acme-production-realm", false, true},
+		{"", "X-Business-Id", value, value, false, false},
+		{"", "Accept", "application/vnd.github.v3+json", "application/vnd.github.v3+json", false, false},
 	} {
 		s := mask.ForServer(c.url, map[string]string{c.header: c.sent})
 		inResult := s.Text(c.quoted) != c.quoted

@@ -19,10 +19,10 @@ type Set struct {
 	longest             int // of the credentials in results, in bytes
 }
 
-// Add adds credentials. Those with fewer than MinInResult bytes are masked only in errors.
+// Add adds credentials. Plain words with fewer than MinOpaque bytes are masked only in errors.
 func (s *Set) Add(credentials ...string) {
 	for _, c := range credentials {
-		s.add(c, len(c) >= MinInResult)
+		s.add(c, isSecret(c, true))
 	}
 }
 
