@@ -135,9 +135,9 @@ func (o *organisation) delete() {
 	o.do("DELETE", "/v1/admin/tenants/tnt_busy", "")
 	stays := []string{
 		"tenant-deletions/tnt_busy", "platform/audit/",
-		"cmd/",                              // saved responses, which expire
-		"feed/",                             // removed by the receivers of traces
-		"peerings/records/", "peers/heard/", // grants
+		"cmd/",                                               // saved responses, which expire
+		"feed/",                                              // removed by the receivers of traces
+		"peerings/records/", "peers/heard/", "grant-memory/", // grants
 		"ledger/",                   // the bill between two organisations
 		"model/connected/backends/", // an exclusive one must not become shared
 	}
