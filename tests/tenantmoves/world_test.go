@@ -242,7 +242,7 @@ func handmade(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	writeFile(t, filepath.Join(dir, "tenant.jsonl"),
-		`{"tenant_id":"tnt_old","created_at":"2026-01-01T00:00:00Z","default_policy_id":"pol_default"}`)
+		`{"tenant_id":"tnt_old","created_at":"2026-01-01T00:00:00Z","default_policy_id":"pol_reversible"}`)
 
 	for name, content := range files {
 		writeFile(t, filepath.Join(dir, name), content)
