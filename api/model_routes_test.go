@@ -61,7 +61,8 @@ func TestModelRoutes_Governed(t *testing.T) {
 	g := governed{world: w, server: w.startBackend("openai")}
 	g.server.Play(func([]vendors.Message, []string) vendors.Reply { return vendors.Reply{Text: "Ask bob@example.com."} })
 	g.key = w.tenantWith("tnt_rich", `{}`)
-	w.admin(200, "PATCH", "/v1/admin/tenants/tnt_rich", `{"tenant_update":{"default_policy_id":"pol_default"}}`) // it scans answers
+	const scansAnswers = `{"tenant_update":{"default_policy_id":"pol_default"}}`
+	w.want(200, request{method: "PATCH", path: "/v1/admin/tenants/tnt_rich", key: g.key, body: scansAnswers})
 	g.poor = w.tenantWith("tnt_poor", `{"token_budget":{"window":"day","max_tokens":1}}`)
 	for _, tenantID := range []string{"tnt_rich", "tnt_poor"} {
 		_, _, _, err := w.catalog.PutAgent(t.Context(), actor(tenantID), agent.Agent{ID: "agt_a", Name: "a", ModelRef: "fake/" + g.server.Model})
