@@ -117,8 +117,7 @@ func (c *call) holdPiece(read, next int) error {
 // its length, which is reserved already.
 func (c *call) holdValues(sender string, body []byte) error {
 	covered := max(len(body), smallBody)
-	mostValues := 1 + bytes.Count(body, []byte(",")) + bytes.Count(body, []byte("[")) + bytes.Count(body, []byte("{"))
-	if mostValues*valueWeight <= covered { // most bodies are spared the exact count
+	if mostValues(body)*valueWeight <= covered { // most bodies are spared the exact count
 		return nil
 	}
 
@@ -132,6 +131,40 @@ func (c *call) holdValues(sender string, body []byte) error {
 		pool, held = &c.s.mediumBodies, &c.medium
 	}
 	return pool.reserve(held, sender, min(int64(weight-len(body)), pool.mostForValues()-held.bytes))
+}
+
+// mostValues returns an upper bound for the values in a JSON text: one, and one more for each comma and
+// opening bracket outside its strings. Prompts with source code have many more inside.
+func mostValues(text []byte) int {
+	count := 1
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case ',', '[', '{':
+			count++
+		case '"':
+			i = closingQuote(text, i)
+		}
+	}
+	return count
+}
+
+// closingQuote returns the position of the quote that ends the string at start, or else the text's length.
+func closingQuote(text []byte, start int) int {
+	for i := start; ; {
+		n := bytes.IndexByte(text[i+1:], '"')
+		if n < 0 {
+			return len(text)
+		}
+		i += 1 + n
+
+		backslashes := 0
+		for text[i-1-backslashes] == '\\' {
+			backslashes++
+		}
+		if backslashes%2 == 0 {
+			return i
+		}
+	}
 }
 
 // holdStored returns a function that reserves memory for the parts of something that the request
