@@ -195,7 +195,7 @@ func (o *mailOffice) checkAdministration() {
 	o.ends(o.start(o.ann, "agt_mail", readMail, ""), "/console/connections")
 	o.ends(o.start(o.user, "agt_mail", readMail, ""), "mailbox of eve")
 
-	o.expect(o.tenant, `PUT /v1/agents/agt_notes {"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.clerk","tool.kv.put"]}}`,
+	o.expect(o.tenant, `PUT /v1/agents/agt_notes {"agent":{"memory_owner":"tenant","tool_ids":["tool.clerk","tool.kv.put"]}}`,
 		"found with a personal login")
 	o.expect(o.tenant, `PUT /v1/tools/tool.api {"tool":{"kind":"rest","config":{"url":"`+o.node.URL()+`","oauth":{"grant":"personal"},
 		"operations":[{"name":"list","method":"GET","path":"/items"}]}}}`, "oauth.grant must be client_credentials")

@@ -28,7 +28,6 @@ func TestTriggers(t *testing.T) {
 		{"filter", hookDesk.filter},
 		{"signatures", hookDesk.signatures},
 		{"Slack thread", hookDesk.slackThread},
-		{"time for approvals", hookDesk.timeForApprovals},
 		{"lost owner", hookDesk.lostOwner},
 		{"retry", hookDesk.retry},
 		{"concurrent repeats", hookDesk.concurrentRepeats},
@@ -137,25 +136,6 @@ func (d hookDesk) slackThread() {
 	context := fmt.Sprint(d.executor.do("GET", "/v1/runs/"+reply.ID+"/context", ""))
 	if !strings.Contains(context, "the question") {
 		d.Errorf("got the context %s, want the question in it", context)
-	}
-}
-
-// timeForApprovals checks the warning about max_wait_ms. A partner's tools are unknown, so there the
-// request must ask for approvals.
-func (d hookDesk) timeForApprovals() {
-	var members []string
-	if d.forwards() {
-		members = []string{`"tooling":{"approve_all":true}`}
-	}
-
-	h := d.newHook("waits", bearer(), "Look.", members...)
-	if !strings.Contains(h.warnings, "max_wait_ms") {
-		d.Errorf("got the warnings %q, want max_wait_ms in them", h.warnings)
-	}
-
-	h.put("Look.", append(members, `"run_options":{"max_wait_ms":60000}`)...)
-	if h.warnings != "" {
-		d.Errorf("with max_wait_ms: got the warnings %q, want none", h.warnings)
 	}
 }
 

@@ -70,3 +70,15 @@ func (e *Error) OfTool() bool {
 	return e != nil && e.Cause() == "" && !e.RunTimedOut() && !e.ApprovalExpired() &&
 		(e.Code.Retryable() || e.Details["status"] != nil || e.Details["login_required"] != nil)
 }
+
+// AfterEffect returns e as the error of a run that has acted. An unknown outcome has its own advice.
+func (e *Error) AfterEffect() *Error {
+	if e.Uncertain() || e.Details[fault.DetailActed] == true {
+		return e
+	}
+
+	marked := e.With(fault.DetailActed, true)
+	marked.Retryable = false
+	marked.Message += " A tool of the run has already acted, so a new run may repeat its effect; resume the run instead."
+	return marked
+}

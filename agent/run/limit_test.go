@@ -174,7 +174,7 @@ func TestLimit_PricedRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			target, budget := globex, 1.0
 			if target.Terms = &terms; name == "beyond the budget" {
-				budget = 0.4
+				budget = 0.01 // which is less than the fee, so that no lower cap helps
 			}
 			quotas := tenancy.Quotas{Models: tenancy.ModelQuotas{TokenBudget: &tenancy.TokenBudget{Window: "month", MaxCostUSD: &budget}}}
 			synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/retention"
@@ -203,7 +204,7 @@ func deleteDamaged(tx storage.Tx, k state.Keys, entry string) (gone bool, err er
 
 	createdMS, _, _ := strings.Cut(entry, "/")
 	assumed.CreatedMS, _ = strconv.ParseInt(createdMS, 10, 64) // with a wrong time, nothing is found
-	prefix, err := assumed.FindPrincipalPrefix(tx)
+	prefix, err := byprincipal.FindPrefix(tx, &assumed)
 	if err != nil {
 		return false, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -64,7 +65,7 @@ func HashedOutput(final *event.View) []byte {
 // placeholders, and the run's own origin gets their values.
 func crossedOutput(r storage.Reader, st *state.State, side run.Side, final *event.View) (_ []byte, err error) {
 	if side == run.AsOrigin {
-		if final, err = st.AsReceived(r, final); err != nil {
+		if final, err = placeholder.AsReceived(r, st, final); err != nil {
 			return nil, err
 		}
 	}

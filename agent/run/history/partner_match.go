@@ -7,13 +7,14 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/partnerturn"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 )
 
 // DescribeTurn returns what later turns need to know of a partner's new run, whose record is given.
-func DescribeTurn(record json.RawMessage) (*state.TurnInput, error) {
+func DescribeTurn(record json.RawMessage) (*partnerturn.Input, error) {
 	var rec state.Record
 	if err := json.Unmarshal(record, &rec); err != nil {
 		return nil, err
@@ -26,7 +27,7 @@ func DescribeTurn(record json.RawMessage) (*state.TurnInput, error) {
 
 	messages := req.Input.ForModel()
 	task := run.TaskOf(messages)
-	return &state.TurnInput{
+	return &partnerturn.Input{
 		Task:        taskDigest(&messages[task]),
 		Exchanges:   len(exchangesOf(messages[:task])),
 		ClientSteps: req.Input.HasToolCalls(),
@@ -38,13 +39,13 @@ func DescribeTurn(record json.RawMessage) (*state.TurnInput, error) {
 type partnerTurn struct {
 	*state.State
 	from    *state.InboundRecord
-	input   *state.TurnInput
+	input   *partnerturn.Input
 	earlier []string
 }
 
 // readPartnerTurn returns nil unless the run is a turn that can be recognised in a later one's input.
 func readPartnerTurn(r storage.Reader, st *state.State) (*partnerTurn, error) {
-	turn, err := st.ReadPartnerTurn(r)
+	turn, err := partnerturn.Read(r, st)
 	if err != nil || turn == nil || turn.Input == nil {
 		return nil, err
 	}

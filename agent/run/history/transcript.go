@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
@@ -145,7 +146,7 @@ func (t *transcript) readJournals(r storage.Reader, st *state.State) error {
 func (t *transcript) foldEvents(r storage.Reader, st *state.State, from, to uint64) error {
 	return st.ReadEvents(r, from, to, func(v *event.View) (err error) {
 		if t.received {
-			if v, err = st.AsReceived(r, v); err != nil {
+			if v, err = placeholder.AsReceived(r, st, v); err != nil {
 				return err
 			}
 		}

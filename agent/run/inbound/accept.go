@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/note"
+	"github.com/nexixai/agentos/agent/run/internal/partnerturn"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -192,7 +193,7 @@ func (in *Inbound) continueTurns(tx storage.Tx, st *state.State) error {
 	if err != nil {
 		return fault.New(fault.Internal, "Failed to read the record of the forwarded run.").Because(err)
 	}
-	return st.ContinueTurns(tx, &in.Origin, in.Turn.Earlier, input)
+	return partnerturn.Continue(tx, st.Keys, &in.Origin, in.Turn.Earlier, input)
 }
 
 // prefix applies the journal that came with the run to st.

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -29,7 +30,7 @@ func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, t *run.Target,
 		return refusal
 	}
 
-	left, err := st.BudgetsLeft(tx)
+	left, err := budgetsLeft(tx, st)
 	if err != nil {
 		return err
 	}
@@ -73,4 +74,17 @@ func (c *Commands) awaitBudget(tx storage.Tx, st *state.State, f *run.Forwarding
 	f.OfferID = eventID // so that a retry of the command is recognised
 	recordRefusal(f, reservedAt(f.Target(), why))
 	return c.proceed(tx, st, f, eventID)
+}
+
+// budgetsLeft returns what is left of the budgets in which the run reserves.
+func budgetsLeft(tx storage.Tx, st *state.State) (quota.Left, error) {
+	tenant, err := tenancy.GetTenant(tx, st.TenantID)
+	if err != nil {
+		return quota.Left{}, err
+	}
+	by, err := st.Spender(tx)
+	if err != nil {
+		return quota.Left{}, err
+	}
+	return quota.ReadLeft(tx, tenant, by, tx.Now())
 }

@@ -142,7 +142,7 @@ func restoreValues(tx storage.Tx, st *state.State, after uint64, events [][]byte
 		}
 
 		if restored != nil {
-			st.SaveReceived(tx, after+1+uint64(i), received)
+			placeholder.SaveReceived(tx, st.Keys, after+1+uint64(i), received)
 			events[i] = restored
 		}
 	}
@@ -151,7 +151,7 @@ func restoreValues(tx storage.Tx, st *state.State, after uint64, events [][]byte
 
 // readAsReceived returns an envelope of the journal without the values that were restored in it.
 func readAsReceived(r storage.Reader, st *state.State, sequence uint64) ([]byte, error) {
-	received, err := st.ReadReceived(r, sequence)
+	received, err := placeholder.ReadReceived(r, st, sequence)
 	if err != nil || received != nil {
 		return received, err
 	}

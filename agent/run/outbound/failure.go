@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -102,7 +103,7 @@ func replaceFailed(tx storage.Tx, st *state.State, f *run.Forwarding, a *failure
 		return err
 	}
 
-	st.SaveReceived(tx, v.Sequence, raw)
+	placeholder.SaveReceived(tx, st.Keys, v.Sequence, raw)
 	tx.Set(event.Key(st.TenantID, st.RunID, v.Sequence), bytes.Replace(raw, v.Payload, body, 1))
 	return nil
 }

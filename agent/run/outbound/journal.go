@@ -354,7 +354,7 @@ func (in *ingest) add(r *ingested, sequence uint64, received []byte) (Verdict, e
 		return Verdict{Reason: event.TypeNotAllowed}, nil //nolint:nilerr // the verdict is the answer
 	}
 	if restored != nil {
-		r.st.SaveReceived(in.tx, sequence, received)
+		placeholder.SaveReceived(in.tx, r.st.Keys, sequence, received)
 	}
 
 	r.touched, r.fwd.Phase, r.fwd.Pushed = true, run.Accepted, sequence

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/partnerturn"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 )
@@ -11,7 +12,7 @@ import (
 // turnAt returns the place of a run in its conversation as its present target may know it: by the ids
 // of runs that were sent there. It returns nil for a run without a conversation.
 func turnAt(r storage.Reader, st *state.State, target *run.Target) (*run.TurnOf, error) {
-	passedOn, err := st.ReadPartnerTurn(r)
+	passedOn, err := partnerturn.Read(r, st)
 	if err != nil || passedOn == nil && st.ConversationID == "" {
 		return nil, err
 	}

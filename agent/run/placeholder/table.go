@@ -40,7 +40,7 @@ func (t *Table) CheckSize() error {
 }
 
 // Save stores the table of a run.
-func (t *Table) Save(tx storage.Tx, k state.Keys) error { return jsonkv.Set(tx, k.ValuesKey(), t) }
+func (t *Table) Save(tx storage.Tx, k state.Keys) error { return jsonkv.Set(tx, k.RunKey("values"), t) }
 
 // Read returns the table of a run's present offer, or nil if that restores no values.
 func Read(r storage.Reader, st *state.State) (*Table, error) {
@@ -56,7 +56,7 @@ func Read(r storage.Reader, st *state.State) (*Table, error) {
 }
 
 func find(r storage.Reader, k state.Keys) (*Table, error) {
-	return state.FindRecord[Table](r, k.ValuesKey())
+	return state.FindRecord[Table](r, k.RunKey("values"))
 }
 
 // Add appends the values of a call's outcome to a run's table.

@@ -29,7 +29,8 @@ func (s *Service) deriveEffects(ctx context.Context, r storage.Reader, st *state
 	}
 
 	if e := out.Error; e != nil && e.Retryable && out.Acted {
-		marked := state.AfterEffect(&payload.Error{Code: fault.Code(e.Code), Message: payload.Text(e.Message), Details: e.Details})
+		stored := payload.Error{Code: fault.Code(e.Code), Message: payload.Text(e.Message), Details: e.Details}
+		marked := stored.AfterEffect()
 		out.Error = &run.Error{Code: e.Code, Message: string(marked.Message), Details: marked.Details}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/partnerturn"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 )
@@ -78,7 +79,7 @@ func failedAtPeer(r storage.Reader, st *state.State) bool {
 
 // previousTurn returns the run before this one in its conversation or in a partner's, or "".
 func previousTurn(r storage.Reader, st *state.State) (string, error) {
-	turn, err := st.ReadPartnerTurn(r)
+	turn, err := partnerturn.Read(r, st)
 	if err != nil && !state.Unreadable(err) {
 		return "", err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -52,7 +53,7 @@ type Filter struct {
 
 	// searched counts the bytes of journals that find has read for FailedCalls, and the cost of Search.
 	searched int
-	// unindexed is state.UnindexedBefore, which find reads for PrincipalID.
+	// unindexed is byprincipal.UnindexedBefore, which find reads for PrincipalID.
 	unindexed string
 }
 
@@ -237,7 +238,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 // had the label.
 func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (entries []string, more string, err error) {
 	if f.PrincipalID != "" {
-		if f.unindexed, err = state.UnindexedBefore(r, tenantID); err != nil {
+		if f.unindexed, err = byprincipal.UnindexedBefore(r, tenantID); err != nil {
 			return nil, "", err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -17,8 +18,8 @@ const maxPrincipalText = 1024
 
 // principalList returns the index of the principal's runs, with all runs that are older than that index.
 func (f *Filter) principalList(tenantID string) list {
-	indexed := listOf(state.PrincipalPrefix(tenantID, f.PrincipalID))
-	if f.unindexed == state.NoneUnindexed {
+	indexed := listOf(byprincipal.Prefix(tenantID, f.PrincipalID))
+	if f.unindexed == byprincipal.NoneUnindexed {
 		return indexed
 	}
 

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/storage"
@@ -18,7 +19,7 @@ func Describe(r storage.Reader, st *state.State) (*service.ExpiredRun, error) {
 	search := expirySearch{tenantID: st.TenantID}
 	if _, err := search.keyKeeps(r, st, one); state.Unreadable(err) {
 		one.Lists = []string{state.AgentPrefix(st.TenantID, st.AgentID), state.StatusPrefix(st.TenantID, st.Status)}
-		if prefix, err := st.FindPrincipalPrefix(r); err != nil {
+		if prefix, err := byprincipal.FindPrefix(r, st); err != nil {
 			return nil, err
 		} else if prefix != "" {
 			one.Lists = append(one.Lists, prefix)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -197,7 +198,7 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.
 		keep, one.Key = st.CreatedMS+keyKept.Milliseconds() > s.nowMS, rec.Key
 	}
 	one.Lists = []string{state.AgentPrefix(s.tenantID, st.AgentID), state.StatusPrefix(s.tenantID, st.Status)}
-	one.Lists = append(one.Lists, state.PrincipalPrefix(s.tenantID, rec.Auth.Principal.ID))
+	one.Lists = append(one.Lists, byprincipal.Prefix(s.tenantID, rec.Auth.Principal.ID))
 	for name, value := range rec.Request.Context.Labels {
 		one.Lists = append(one.Lists, state.LabelKeys(s.tenantID, name, value)...)
 	}

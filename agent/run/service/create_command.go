@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
@@ -204,7 +205,7 @@ func (a *CreateArgs) Write(tx storage.Tx, st *state.State, o *run.RunOptions, pe
 	if err := a.linkRetry(tx, st); err != nil {
 		return err
 	}
-	if err := st.IndexByPrincipal(tx, a.Principal); err != nil {
+	if err := byprincipal.Add(tx, st, a.Principal); err != nil {
 		return err
 	}
 	entry := st.ListEntry()
@@ -432,7 +433,7 @@ func deleteOldChecks(tx storage.Tx, tenantID string) error {
 			return err
 		}
 
-		old.Lists = []string{prefix, state.StatusPrefix(tenantID, st.Status), state.PrincipalPrefix(tenantID, rec.Auth.Principal.ID)}
+		old.Lists = []string{prefix, state.StatusPrefix(tenantID, st.Status), byprincipal.Prefix(tenantID, rec.Auth.Principal.ID)}
 		old.Known = note.Key(&in.Origin, st.RunID)
 		if _, err := DeleteRuns(tx, tenantID, []ExpiredRun{old}); err != nil {
 			return err

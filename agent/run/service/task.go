@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/partnerturn"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
@@ -134,7 +135,7 @@ func updateTasks(tx storage.Tx, st *state.State, u *TaskUpdates) error {
 		return nil
 	}
 	if st.ConversationID == "" {
-		turn, err := st.ReadPartnerTurn(tx)
+		turn, err := partnerturn.Read(tx, st)
 		if turn == nil {
 			return err
 		}
@@ -166,7 +167,7 @@ func withContexts(stored, updates map[string]json.RawMessage) map[string]json.Ra
 // a run without one.
 func toolContexts(r storage.Reader, st *state.State) (map[string]json.RawMessage, error) {
 	if st.ConversationID == "" {
-		turn, err := st.ReadPartnerTurn(r)
+		turn, err := partnerturn.Read(r, st)
 		if turn == nil {
 			return nil, err
 		}

@@ -64,13 +64,14 @@ func (st *State) withEffects(d *event.Draft) (*event.Draft, error) {
 	}
 	final := *d
 
-	if raw := JSONMember(d.Payload, "error"); d.Type == event.RunFailed {
+	if d.Type == event.RunFailed {
+		raw := JSONMember(d.Payload, "error")
 		var failure payload.Error
 		if err := json.Unmarshal(raw, &failure); err != nil {
 			return nil, fault.Invalid("events", "The payload of the run.failed event is malformed.").Because(err)
 		}
 
-		marked, err := payload.Encode(AfterEffect(&failure))
+		marked, err := payload.Encode(failure.AfterEffect())
 		if err != nil {
 			return nil, err
 		}
@@ -81,16 +82,4 @@ func (st *State) withEffects(d *event.Draft) (*event.Draft, error) {
 		final.Payload = slices.Concat(final.Payload[:len(final.Payload)-1], []byte(`,"`+actedMember+`":true}`))
 	}
 	return &final, nil
-}
-
-// AfterEffect returns the error of a run that has acted. An unknown outcome has its own advice.
-func AfterEffect(failure *payload.Error) *payload.Error {
-	if failure.Uncertain() || failure.Details[fault.DetailActed] == true {
-		return failure
-	}
-
-	marked := failure.With(fault.DetailActed, true)
-	marked.Retryable = false
-	marked.Message += " A tool of the run has already acted, so a new run may repeat its effect; resume the run instead."
-	return marked
 }

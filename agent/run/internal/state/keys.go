@@ -214,3 +214,6 @@ func OpenRuns(r storage.Reader, tenantID string, limit int) (open []string, err 
 	}
 	return open, nil
 }
+
+// RunKey returns the key of a record that another package keeps for the run, and that is deleted with it.
+func (k Keys) RunKey(name string) string { return k.join("/runs/", "/"+name) }

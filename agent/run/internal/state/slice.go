@@ -235,19 +235,6 @@ func (st *State) Spender(r storage.Reader) (budget.Spender, error) {
 	}, err
 }
 
-// BudgetsLeft returns what is left of the budgets in which the run reserves.
-func (st *State) BudgetsLeft(tx storage.Tx) (quota.Left, error) {
-	tenant, err := tenancy.GetTenant(tx, st.TenantID)
-	if err != nil {
-		return quota.Left{}, err
-	}
-	by, err := st.Spender(tx)
-	if err != nil {
-		return quota.Left{}, err
-	}
-	return quota.ReadLeft(tx, tenant, by, tx.Now())
-}
-
 // ReservePrice reserves the price of something that the run buys in all budgets that apply, and
 // returns the stored reservation.
 func (st *State) ReservePrice(tx storage.Tx, r quota.Reservation) (*quota.Reservation, error) {

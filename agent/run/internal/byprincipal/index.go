@@ -1,22 +1,24 @@
-package state
+// Package byprincipal keeps the index of runs by the principal that has created them.
+package byprincipal
 
 import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 )
 
-// PrincipalPrefix returns the prefix of the index of a principal's runs.
-func PrincipalPrefix(tenantID, principalID string) string {
+// Prefix returns the prefix of the index of a principal's runs.
+func Prefix(tenantID, principalID string) string {
 	return principalIndexes(tenantID) + run.Hash(principalID)[:32] + "/"
 }
 
 func principalIndexes(tenantID string) string { return "tenant/" + tenantID + "/run-principal/" }
 
-// FindPrincipalPrefix returns the prefix of the principal's index that lists the run, or "". It tries
+// FindPrefix returns the prefix of the principal's index that lists the run, or "". It tries
 // each principal, and is for a run whose record is damaged.
-func (st *State) FindPrincipalPrefix(r storage.Reader) (string, error) {
+func FindPrefix(r storage.Reader, st *state.State) (string, error) {
 	root := principalIndexes(st.TenantID)
 	for rest := storage.Prefix(root); ; {
 		prefix := ""
@@ -50,9 +52,9 @@ func UnindexedBefore(r storage.Reader, tenantID string) (string, error) {
 	return string(raw), err
 }
 
-// IndexByPrincipal adds a new run to the index by principal. Call it before the run is added to the
+// Add adds a new run to the index by principal. Call it before the run is added to the
 // list of all runs.
-func (st *State) IndexByPrincipal(tx storage.Tx, principalID string) error {
+func Add(tx storage.Tx, st *state.State, principalID string) error {
 	before, err := UnindexedBefore(tx, st.TenantID)
 	if err != nil {
 		return err
@@ -64,13 +66,13 @@ func (st *State) IndexByPrincipal(tx storage.Tx, principalID string) error {
 		}
 	}
 
-	tx.Set(PrincipalPrefix(st.TenantID, principalID)+st.ListEntry(), nil)
+	tx.Set(Prefix(st.TenantID, principalID)+st.ListEntry(), nil)
 	return nil
 }
 
 // beginPrincipalIndex records where the index begins. It doesn't use the time, which may have gone back.
 func beginPrincipalIndex(tx storage.Tx, tenantID string) error {
-	all := storage.Prefix(ListPrefix(tenantID))
+	all := storage.Prefix(state.ListPrefix(tenantID))
 	all.Reverse = true
 
 	before := NoneUnindexed
