@@ -7,7 +7,9 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/oasdiff/oasdiff/checker"
@@ -90,7 +92,37 @@ func Breaks(t Tree, dir string) (found []string) {
 		}
 		found = append(found, breaks(old, now)...)
 	}
-	return found
+
+	changelog, err := t.Read("CHANGELOG.md")
+	if err != nil {
+		return append(found, err.Error())
+	}
+	return slices.DeleteFunc(found, func(change string) bool { return isAnnounced(string(changelog), change) })
+}
+
+// allowedChange matches a change of a request's default or range, with its operation and its field.
+var allowedChange = regexp.MustCompile(
+	"^[^ ]+: (\\w+) [^`]+`(?:[^`]*/)?([^`]+)`.*\\[request-property-(default-value-changed|default-value-removed|pattern-changed)]$")
+
+// isAnnounced reports whether a change is of a kind that /v1 allows where users gain, and the table
+// "Changed fields" in the changelog's section "Unreleased" has a row with its operation and its field.
+func isAnnounced(changelog, change string) bool {
+	match := allowedChange.FindStringSubmatch(strings.ReplaceAll(change, "/items`", "`"))
+	if match == nil {
+		return false
+	}
+
+	_, section, _ := strings.Cut(changelog, "\n## Unreleased\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	_, section, _ = strings.Cut(section, "\n### Changed fields\n")
+	section, _, _ = strings.Cut(section, "\n### ")
+
+	for row := range strings.Lines(section) {
+		if strings.Contains(row, "`"+match[1]+"`") && strings.Contains(row, "`"+match[2]+"`") {
+			return true
+		}
+	}
+	return false
 }
 
 // breaks compares two versions of a document. It modifies both.

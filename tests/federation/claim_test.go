@@ -83,8 +83,8 @@ func TestClaim(t *testing.T) {
 	repairer.Proxy(t)
 	supplier.HAProxySNI(t)
 	supplier.tenant.Want(t, 201, "PUT", "/v1/agents/agt_parts", `{"agent":{"name":"Parts","tool_ids":["tool.ask"]}}`)
-	repairer.tenant.Want(t, 201, "PUT", "/v1/agents/agt_repairs",
-		`{"agent":{"name":"Repairs","instructions":"Add TRADE-SECRET percent.","tool_ids":["tool.parts"]}}`)
+	const repairs = `{"agent":{"name":"Repairs","instructions":"Add TRADE-SECRET percent.","tool_ids":[%s]}}`
+	repairer.tenant.Want(t, 201, "PUT", "/v1/agents/agt_repairs", harness.JSON(repairs, ""))
 
 	// Five commands lead from running clusters to the first priced run.
 	insurer.invites(t, repairer, "--url", insurer.URL())
@@ -96,6 +96,7 @@ func TestClaim(t *testing.T) {
 	supplier.invites(t, repairer)
 	supplier.sells(t, "agt_parts", repairer, "--per-run", "0.04")
 	repairer.asTenant(t, "offers", "use", "supplier/agt_parts", "--as-tool", "tool.parts")
+	repairer.tenant.Want(t, 200, "PUT", "/v1/agents/agt_repairs", harness.JSON(repairs, `"tool.parts"`))
 
 	runID := fileClaim(t, insurer)
 	if calls := insurer.asTenant(t, "calls", "list").Stdout; !strings.Contains(calls, "Which side?") {

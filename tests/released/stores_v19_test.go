@@ -127,7 +127,7 @@ func (w *fixtureWriter) trigger() {
 	w.Triggered = w.finish(w.send(sender, "POST", triggerPath, deliveredEvent).Str("run_id"))
 }
 
-// checkTrigger checks that the trigger has kept its secret, its filter, its event and that event's conversation.
+// checkTrigger checks that the trigger has kept its secret, its filter and its event's conversation.
 func checkTrigger(t *testing.T, tenant *harness.Client, triggered string) {
 	t.Helper()
 	sender := tenant.As(triggerSecret)
@@ -135,9 +135,13 @@ func checkTrigger(t *testing.T, tenant *harness.Client, triggered string) {
 
 	tenant.Want(t, 401, "POST", triggerPath, deliveredEvent)
 	sender.Want(t, 204, "POST", triggerPath, `{"status":"resolved"}`)
-	if got := sender.Want(t, 202, "POST", triggerPath, deliveredEvent).Str("run_id"); got != triggered {
-		t.Errorf("the delivered event: got the run %s, want %s", got, triggered)
+
+	// The stored event is older than five minutes, so its body is a new event, which takes its record over.
+	again := sender.Want(t, 202, "POST", triggerPath, deliveredEvent).Str("run_id")
+	if got := sender.Want(t, 202, "POST", triggerPath, deliveredEvent).Str("run_id"); got != again || again == triggered {
+		t.Errorf("the delivered event: got the runs %s and %s, want one that isn't %s", again, got, triggered)
 	}
+	completes(t, tenant, again)
 
 	next := sender.Want(t, 202, "POST", triggerPath, `{"status":"firing","group":"disks"}`).Str("run_id")
 	completes(t, tenant, next)
