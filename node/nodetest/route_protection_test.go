@@ -64,7 +64,7 @@ func TestRoute_ReportsRedaction(t *testing.T) {
 	// The route names a ruleset that changes nothing on the way out.
 	for _, ruleset := range []string{
 		`{"redact":["email"],"report_only":true}`,
-		`{"custom":[{"name":"ann","pattern":"ann","direction":"out"}]}`,
+		`{"redact":[],"custom":[{"name":"ann","pattern":"ann","direction":"out"}]}`,
 	} {
 		result(admin.PutRuleset(ctx, "pol_idle", decoded[client.Ruleset](t, ruleset)))(t)
 		result(admin.UseOffer(ctx, "globex", "agt_sold", client.OfferUse{PolicyID: "pol_idle"}))(t)

@@ -19,6 +19,8 @@ func withheldInTheMiddle(t *testing.T, c *chain) {
 		runCLI(t, c.first, "routes", "set", "rte_"+agentID, "--ruleset=")
 	}
 	c.last.Want(t, 200, "PUT", "/v1/agents/"+c.last.Agent, harness.JSON(`{"agent":{"tool_ids":["tool.ask","tool.zqomitted"]}}`))
+	c.out.to.Admin(t, 0).Want(t, 200, "PATCH", "/v1/admin/tenants/"+c.last.ID,
+		`{"tenant_update":{"entitlements":{"tool_ids_allowed":["tool.ask"]}}}`)
 
 	for agentID, text := range map[string]string{c.last.Agent: asking, c.middle.Agent: supplier(asking)} {
 		runID := c.first.Ask(t, agentID, text, consent)

@@ -55,6 +55,8 @@ type manifest struct {
 	LoginKey string `json:"login_key,omitempty"`
 	// Triggered is the run of the event that a trigger has got, from store version 19 on.
 	Triggered string `json:"triggered,omitempty"`
+	// Acted is a run that has called a tool which isn't repeatable, from store version 22 on.
+	Acted string `json:"acted,omitempty"`
 	// Interrupted is the run that was running when the node was killed.
 	Interrupted string `json:"interrupted"`
 	// Waiting are two runs that wait for an approval, from store version 3 on.
@@ -152,6 +154,10 @@ func openFixture(t *testing.T, version int, server *receiver) {
 	}
 	if version >= 21 {
 		checkSealedTool(t, tenant)
+	}
+	if version >= 22 {
+		checkUsersMemory(t, tenant)
+		checkActedRun(t, tenant, m.Acted)
 	}
 }
 

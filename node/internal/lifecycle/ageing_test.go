@@ -74,6 +74,13 @@ var allowedGrowth = []growth{
 		"Once in a leadership, in turns of ten pages.",
 	},
 	{
+		"run_retention",
+		[]string{nothingDue, newLeader, "runs expire that have many others between them", "an agent with a period is deleted"},
+		12,
+		"A customer follows its seller's periods, so each customer is a tenant with a period, which changes with the seller's.",
+		"As for any tenant with a period, and once when its seller's periods change.",
+	},
+	{
 		"run_review",
 		[]string{
 			nothingDue, newLeader, "a key is revoked", "a tenant's period changes", "a tenant is disabled", "a tenant is deleted",

@@ -66,8 +66,10 @@ func (st *State) withEffects(d *event.Draft) (*event.Draft, error) {
 
 	if d.Type == event.RunFailed {
 		raw := JSONMember(d.Payload, "error")
+
 		var failure payload.Error
-		if err := json.Unmarshal(raw, &failure); err != nil {
+		err := json.Unmarshal(raw, &failure)
+		if err != nil {
 			return nil, fault.Invalid("events", "The payload of the run.failed event is malformed.").Because(err)
 		}
 

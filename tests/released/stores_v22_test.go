@@ -1,0 +1,58 @@
+package released_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+const notesTools = `"tool_ids":["tool.kv.put","tool.kv.get"]`
+
+// version22 adds a user's memory at an agent that names no owner, an agent that shares its memory, options that
+// are turned off, and a run that has acted.
+func (w *fixtureWriter) version22() {
+	w.put(w.tenant, "/v1/agents/agt_private", `{"agent":{`+notesTools+`}}`)
+	w.put(w.tenant, "/v1/agents/agt_sharing", `{"agent":{"memory_owner":"tenant",`+notesTools+`}}`)
+	for _, agentID := range []string{"agt_private", "agt_sharing"} {
+		w.finish(w.tenant.Ask(w.t, agentID, `/call tool.kv.put {"key":"diary","value":"Ann's entry"}`, asUser("ann")))
+	}
+
+	w.put(w.tenant, "/v1/tools/tool.trusted", `{"tool":{"kind":"a2a","config":{"url":"http://`+fixtureServer+`",
+		"max_data_classification":"internal","failed_is_crash":false}}}`)
+	w.put(w.tenant, "/v1/agents/agt_flexible", `{"agent":{"model_ref":"tier:fast"}}`)
+	w.send(w.admin, "POST", "/v1/federation/offers", `{"offer":{"tenant_id":"tnt_fixture","agent_id":"agt_flexible",
+		"organization":"initech","partner_tenant_id":"tnt_demo","terms":{"per_run_usd":0.5},"fixed_schema":false,
+		"budget":{"max_cost_usd":100,"window":"month","lower_cap":false}}}`)
+
+	w.Acted = w.finish(w.tenant.Ask(w.t, "agt_sealed", "/call tool.sealed {}"))
+}
+
+func asUser(userID string) string { return fmt.Sprintf(`"context":{"user_id":%q}`, userID) }
+
+// checkUsersMemory checks who can read the entries that Ann has stored.
+func checkUsersMemory(t *testing.T, tenant *harness.Client) {
+	t.Helper()
+	for _, c := range []struct {
+		agentID, userID string
+		reads           bool
+	}{
+		{"agt_private", "ann", true},
+		{"agt_private", "bob", false},
+		{"agt_sharing", "bob", true},
+	} {
+		runID := tenant.Ask(t, c.agentID, `/call tool.kv.get {"key":"diary"}`, asUser(c.userID))
+		got := strings.Join(journal(t, tenant, runID), "\n")
+
+		if strings.Contains(got, "Ann's entry") != c.reads {
+			t.Errorf("%s at %s: got the journal %s, want the entry in it: %t", c.userID, c.agentID, got, c.reads)
+		}
+	}
+}
+
+// checkActedRun checks that a retry of the run still needs a confirmation.
+func checkActedRun(t *testing.T, tenant *harness.Client, runID string) {
+	t.Helper()
+	tenant.Want(t, 409, "POST", "/v1/agents/agt_sealed/runs?retry_of="+runID, harness.Body("/say again", nil))
+}
