@@ -37,8 +37,8 @@ type A2AConfig struct {
 	// PerCallUSD is what each call counts against limits and budgets.
 	PerCallUSD float64 `json:"per_call_usd,omitempty"`
 	// FailedIsCrash makes every failed task the seller's failure, whose text a buyer doesn't get.
-	// Nil means true, unless A2A.TrustsFailures says otherwise.
-	FailedIsCrash *bool `json:"failed_is_crash,omitempty"`
+	// A config without the member counts as true, unless A2A.TrustsFailures says otherwise.
+	FailedIsCrash bool `json:"failed_is_crash,omitempty"`
 	// ShareMemory omits the resourceId by which an agent keeps the memories of buyers apart.
 	ShareMemory bool `json:"share_memory,omitempty"`
 	// Stateless gives each turn a new context, and so the transcript of its conversation.
@@ -123,7 +123,7 @@ func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 
 	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: quote}
 	o.Credentials = credentials
-	o.FailedIsCrash = k.failedIsCrash(&c)
+	o.FailedIsCrash = k.failedIsCrash(t)
 	o.OAuth = c.OAuth != nil
 	if c.CardKey == "" {
 		return o, nil
@@ -134,7 +134,12 @@ func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 	return o, nil
 }
 
-func (k *A2A) failedIsCrash(c *A2AConfig) bool {
+func (k *A2A) failedIsCrash(t *agent.Tool) bool {
+	var c struct {
+		FailedIsCrash *bool `json:"failed_is_crash"`
+	}
+	_ = strictjson.Decode(t.Config, &c) // the caller has decoded the whole config
+
 	if c.FailedIsCrash != nil {
 		return *c.FailedIsCrash
 	}

@@ -19,8 +19,10 @@ type BudgetRule struct {
 	UpdatedAt  time.Time `json:"updated_at,omitzero"`
 
 	// LowerCap lowers the cap of a bought run to the rest of the budget, instead of refusing the run.
-	// Nil means true.
-	LowerCap *bool `json:"lower_cap,omitempty"`
+	// False leaves that to the node, whose default is true, unless Explicit names the field.
+	LowerCap bool `json:"lower_cap,omitempty"`
+	// Explicit names the fields whose zero value is sent. Reading a budget sets it.
+	Explicit BudgetFields `json:"-"`
 	// MaxConcurrentRuns limits the runs of a principal or a buyer. To limit only those, leave MaxCostUSD
 	// and Window empty; the node then reports NoWindow.
 	MaxConcurrentRuns *int64 `json:"max_concurrent_runs,omitempty"`

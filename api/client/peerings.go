@@ -73,8 +73,10 @@ type GrantBudget struct {
 	MaxCostUSD float64 `json:"max_cost_usd"`
 	Window     string  `json:"window"` // minute, hour, day or month
 	// LowerCap lowers the cap of a priced run to the rest of the budget, instead of refusing the run.
-	// Nil means true.
-	LowerCap *bool `json:"lower_cap,omitempty"`
+	// False leaves that to the node, whose default is true, unless Explicit names the field.
+	LowerCap bool `json:"lower_cap,omitempty"`
+	// Explicit names the fields whose zero value is sent. Reading a budget sets it.
+	Explicit BudgetFields `json:"-"`
 }
 
 // GrantBudgetStatus is the budget of one exported grant in its current window.

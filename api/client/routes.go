@@ -70,15 +70,6 @@ func (r *Route) Definition() RouteDefinition {
 	}
 }
 
-// sent returns nil for a zero value that isn't explicit.
-func sent[T comparable](value T, explicit bool) *T {
-	var zero T
-	if value == zero && !explicit {
-		return nil
-	}
-	return &value
-}
-
 // AsRoute is the inverse of Route.Definition. It returns nil for nil.
 func (d *RouteDefinition) AsRoute() *Route {
 	if d == nil {
@@ -91,13 +82,6 @@ func (d *RouteDefinition) AsRoute() *Route {
 	r.AdoptTimeout, r.Explicit.AdoptTimeout = received(d.AdoptTimeout)
 	r.RestoreValues, r.Explicit.RestoreValues = received(d.RestoreValues)
 	return &r
-}
-
-func received[T any](member *T) (value T, present bool) {
-	if member == nil {
-		return value, false
-	}
-	return *member, true
 }
 
 // RouteMatch says which runs a route applies to; a field that is left out matches every run. RequiredCapabilities are what each

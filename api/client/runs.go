@@ -124,6 +124,8 @@ type RunOptions struct {
 	// MaxCostUSD and MaxTokens limit what the run and all runs below it spend, in any organisation.
 	MaxCostUSD *float64 `json:"max_cost_usd,omitempty"`
 	MaxTokens  *int64   `json:"max_tokens,omitempty"`
+	// Explicit names the fields whose zero value is sent, and so replaces the default.
+	Explicit RunOptionFields `json:"-"`
 }
 
 // PolicyContext restricts where the data of a request may go.

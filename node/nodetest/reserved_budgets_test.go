@@ -230,7 +230,8 @@ var tokenPrice = client.Terms{PerMillionInputUSD: 6, PerMillionOutputUSD: 30}
 func TestLowerCap_Grant(t *testing.T) {
 	t.Parallel()
 	s, _ := newHeldShop(t)
-	customer := s.sellAsked(t, "tnt_c1", tokenPrice, &client.GrantBudget{MaxCostUSD: 1, Window: "month", LowerCap: new(false)})
+	wholeCap := client.GrantBudget{MaxCostUSD: 1, Window: "month", Explicit: client.BudgetFields{LowerCap: true}}
+	customer := s.sellAsked(t, "tnt_c1", tokenPrice, &wholeCap)
 
 	// Putting the offer and the grant again keeps the option off.
 	offer := result(s.AddOffer(t.Context(), client.NewOffer{AgentID: askedAgent, CustomerID: "tnt_c1"}))(t)
@@ -260,11 +261,11 @@ func TestLowerCap_BuyersStaff(t *testing.T) {
 	s.sellAsked(t, "tnt_c1", tokenPrice, nil)
 	ann := s.addMember(t, "tnt_c1", askedAgent)
 
-	staff := client.BudgetRule{Per: "principal", MaxCostUSD: 0.5, Window: "month", LowerCap: new(false)}
+	staff := client.BudgetRule{Per: "principal", MaxCostUSD: 0.5, Window: "month", Explicit: client.BudgetFields{LowerCap: true}}
 	s.putBudget(t, "tnt_c1", staff)
 	wantRunError(t, ann.run(t, askedAgent, input("hi")), fault.QuotaExceeded, "its whole cap of 1 USD")
 
-	staff.LowerCap = nil
+	staff.Explicit.LowerCap = false
 	s.putBudget(t, "tnt_c1", staff)
 	first := ann.start(t, 1, "HOLD")[0]
 	backend.awaitCalls(t, 1)

@@ -141,7 +141,8 @@ func (q *request) wanted() (client.RunCreate, error) {
 		if req.Options == nil {
 			req.Options = new(client.RunOptions)
 		}
-		req.Options.MaxWaitMS = cmp.Or(wait.Milliseconds(), 1) // the client omits 0
+		req.Options.MaxWaitMS = wait.Milliseconds()
+		req.Options.Explicit.MaxWaitMS = true
 	}
 	req.Context, req.PolicyContext = unlessEmpty(req.Context), unlessEmpty(req.PolicyContext)
 	var err error

@@ -72,7 +72,7 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 		"the highest `CLASS` of data that the agent may get: public, internal, confidential or restricted")
 	f.StringVar(&o.config.Region, "region", "", "where the agent keeps data; runs that are bound to another region can't call it")
 	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "price of a call, counted against limits and budgets, in `USD`")
-	o.config.FailedIsCrash = f.Bool("failed-is-crash", true,
+	f.BoolVar(&o.config.FailedIsCrash, "failed-is-crash", true,
 		"treat every failed task as a crash; with =false, a buyer reads its text and pays")
 	f.BoolVar(&o.config.Stateless, "stateless", false,
 		"the agent remembers nothing, so give each turn a new context and the conversation's transcript")
@@ -131,7 +131,11 @@ func (o *connectFlags) read(agentID string) (err error) {
 			return cli.UsageError("--card-key: %s is empty", o.keyFile)
 		}
 	}
-	o.tool.Config, err = json.Marshal(o.config)
+
+	o.tool.Config, err = json.Marshal(struct {
+		tool.A2AConfig
+		FailedIsCrash bool `json:"failed_is_crash"` // false is sent too
+	}{o.config, o.config.FailedIsCrash})
 	return err
 }
 

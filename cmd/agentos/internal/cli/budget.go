@@ -28,15 +28,16 @@ func AddLowerCap(flags *pflag.FlagSet) LowerCap {
 	return LowerCap{flags}
 }
 
-// Value returns the flag's value, or nil if it wasn't given.
-func (l LowerCap) Value() *bool {
-	if !l.flags.Changed("lower-cap") {
-		return nil
-	}
+// Given reports whether the flag is on the command line.
+func (l LowerCap) Given() bool { return l.flags.Changed("lower-cap") }
 
+// Fields returns a budget's fields LowerCap and Explicit. Both are zero unless the flag is given.
+func (l LowerCap) Fields() (lowerCap bool, explicit client.BudgetFields) {
 	on, _ := l.flags.GetBool("lower-cap") // AddLowerCap has defined it
-	return &on
+	return on && l.Given(), client.BudgetFields{LowerCap: l.Given()}
 }
 
 // KeepsCap reports whether a budget's lower_cap is turned off.
-func KeepsCap(lowerCap *bool) bool { return lowerCap != nil && !*lowerCap }
+func KeepsCap(lowerCap bool, explicit client.BudgetFields) bool {
+	return explicit.LowerCap && !lowerCap
+}

@@ -30,7 +30,7 @@ func budgetsCommand(a *cli.App) *cobra.Command {
 			case b.Window == client.NoWindow:
 				usd = ""
 				lowerCap = ""
-			case cli.KeepsCap(b.LowerCap):
+			case cli.KeepsCap(b.LowerCap, b.Explicit):
 				lowerCap = "no"
 			}
 
@@ -72,7 +72,7 @@ func (f *budgetFlags) add(flags *pflag.FlagSet) {
 // budget returns the budget that the flags describe.
 func (f *budgetFlags) budget(flags *pflag.FlagSet) (client.BudgetRule, error) {
 	b := f.rule
-	b.LowerCap = f.lowerCap.Value()
+	b.LowerCap, b.Explicit = f.lowerCap.Fields()
 	if flags.Changed("max-runs") {
 		b.MaxConcurrentRuns = &f.maxRuns
 	}
@@ -89,7 +89,7 @@ func (f *budgetFlags) budget(flags *pflag.FlagSet) (client.BudgetRule, error) {
 		}
 		b.MaxCostUSD = parsed.MaxCostUSD
 		b.Window = parsed.Window
-	case b.LowerCap != nil:
+	case f.lowerCap.Given():
 		return b, cli.UsageError("--lower-cap must be used with --budget")
 	case b.MaxConcurrentRuns == nil:
 		return b, cli.UsageError("--budget or --max-runs must be given")
@@ -242,7 +242,7 @@ func budgetRows(t *cli.Table, b *client.BudgetRule) {
 	if b.Window != client.NoWindow {
 		t.Row("limit", cli.FormatDollars(b.MaxCostUSD)+" USD per "+b.Window)
 	}
-	if cli.KeepsCap(b.LowerCap) {
+	if cli.KeepsCap(b.LowerCap, b.Explicit) {
 		t.Row("caps of runs", "not lowered: a run is refused unless its whole cap fits")
 	}
 	if b.MaxConcurrentRuns != nil {

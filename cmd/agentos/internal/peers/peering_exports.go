@@ -199,7 +199,7 @@ func (f *budgetFlags) add(flags *pflag.FlagSet) {
 
 // apply sets the limits that were given in g.
 func (f *budgetFlags) apply(g *client.Grant) error {
-	if f.lowerCap.Value() != nil && f.budget == "" {
+	if f.lowerCap.Given() && f.budget == "" {
 		return cli.UsageError("--lower-cap must be used with --budget")
 	}
 	if f.budget == "" && f.maxRunCost == "" {
@@ -213,7 +213,7 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 		if g.Quotas.Budget, err = cli.ParseBudget(f.budget); err != nil {
 			return err
 		}
-		g.Quotas.Budget.LowerCap = f.lowerCap.Value()
+		g.Quotas.Budget.LowerCap, g.Quotas.Budget.Explicit = f.lowerCap.Fields()
 	}
 	if f.maxRunCost != "" {
 		amount, ok := cli.ParseDollars(f.maxRunCost)
@@ -229,7 +229,7 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 func budgetTerms(q *client.GrantQuotas) (parts []string) {
 	if q != nil && q.Budget != nil {
 		parts = append(parts, "budget="+cli.FormatDollars(q.Budget.MaxCostUSD)+"/"+q.Budget.Window)
-		if cli.KeepsCap(q.Budget.LowerCap) {
+		if cli.KeepsCap(q.Budget.LowerCap, q.Budget.Explicit) {
 			parts = append(parts, "lower-cap=false")
 		}
 	}

@@ -120,10 +120,10 @@ func (f *runFlags) checkOptions(cmd *cobra.Command) error {
 func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 	var req client.RunCreate
 	var err error
-	if f.priority != "" || f.timeout != 0 || f.maxWait.ms != 0 || f.maxSteps != 0 || f.parallel != 0 {
+	if f.priority != "" || f.timeout != 0 || f.maxWait.given || f.maxSteps != 0 || f.parallel != 0 {
 		req.Options = &client.RunOptions{
 			Priority: f.priority, TimeoutMS: f.timeout.Milliseconds(), MaxWaitMS: f.maxWait.ms, MaxSteps: f.maxSteps,
-			MaxParallelCalls: f.parallel,
+			MaxParallelCalls: f.parallel, Explicit: client.RunOptionFields{MaxWaitMS: f.maxWait.given},
 		}
 	}
 	if f.maxHops.value != nil {

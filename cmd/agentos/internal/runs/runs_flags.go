@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -92,13 +91,15 @@ func labelFlags(pairs []string) (map[string]string, error) {
 	return labels, nil
 }
 
-// optionalWait is the value of --max-wait. The client omits a wait of 0, which would select the node's
-// default, so 0 becomes the shortest wait that can be sent.
-type optionalWait struct{ ms int64 }
+// optionalWait is the value of --max-wait. A wait of 0 differs from none, which selects the default.
+type optionalWait struct {
+	ms    int64
+	given bool
+}
 
 // String implements pflag.Value.
 func (o *optionalWait) String() string {
-	if o.ms == 0 {
+	if !o.given {
 		return ""
 	}
 	return (time.Duration(o.ms) * time.Millisecond).String()
@@ -107,7 +108,8 @@ func (o *optionalWait) String() string {
 // Set implements pflag.Value.
 func (o *optionalWait) Set(text string) error {
 	wait, err := time.ParseDuration(text)
-	o.ms = cmp.Or(wait.Milliseconds(), 1)
+	o.ms = wait.Milliseconds()
+	o.given = true
 	return err
 }
 

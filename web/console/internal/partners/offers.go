@@ -80,16 +80,18 @@ func removeOffer(q *ui.Request) error {
 type budget struct {
 	MaxCostUSD *float64 `json:"max_cost_usd"`
 	Window     string   `json:"window"`
-	LowerCap   *bool    `json:"lower_cap"`
+	LowerCap   bool     `json:"lower_cap"`
 }
 
-func newBudget() budget { return budget{Window: "month", LowerCap: new(true)} }
+func newBudget() budget { return budget{Window: "month", LowerCap: true} }
 
 func (b budget) ofGrant() *client.GrantBudget {
 	if b.MaxCostUSD == nil {
 		return nil
 	}
-	return &client.GrantBudget{MaxCostUSD: *b.MaxCostUSD, Window: b.Window, LowerCap: b.LowerCap}
+	return &client.GrantBudget{
+		MaxCostUSD: *b.MaxCostUSD, Window: b.Window, LowerCap: b.LowerCap, Explicit: client.BudgetFields{LowerCap: true},
+	}
 }
 
 // limits is client.GrantQuotas in a form.
@@ -116,7 +118,8 @@ func editBudget(q *ui.Request) error {
 	}
 	if was := grant.Quotas; was != nil {
 		if stored.MaxRunCostUSD, stored.MaxConcurrentRuns = was.MaxRunCostUSD, was.MaxConcurrentRuns; was.Budget != nil {
-			stored.Budget = budget{&was.Budget.MaxCostUSD, was.Budget.Window, was.Budget.LowerCap}
+			lowersCap := was.Budget.LowerCap || !was.Budget.Explicit.LowerCap
+			stored.Budget = budget{&was.Budget.MaxCostUSD, was.Budget.Window, lowersCap}
 		}
 	}
 	p := &ui.FormPage{
