@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/api/internal/offerhealth"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -34,11 +36,31 @@ type publishedOffer struct {
 	Description string `json:"description,omitempty"`
 }
 
+// namesAmount reports whether the terms of an offer, as it was sent, have a price, which may be 0.
+func namesAmount(sent json.RawMessage) bool {
+	var o struct {
+		Terms struct {
+			Fee    *json.RawMessage `json:"per_run_usd"`
+			Input  *json.RawMessage `json:"per_million_input_usd"`
+			Output *json.RawMessage `json:"per_million_output_usd"`
+		} `json:"terms"`
+	}
+	_ = strictjson.Decode(sent, &o) // the whole offer has been decoded
+
+	return o.Terms.Fee != nil || o.Terms.Input != nil || o.Terms.Output != nil
+}
+
 func (c *call) addOffer() error {
-	var req offer.Request
-	if err := c.object("offer", &req); err != nil {
+	var sent json.RawMessage
+	if err := c.object("offer", &sent); err != nil {
 		return err
 	}
+
+	var req offer.Request
+	if err := c.part("offer", sent, &req); err != nil {
+		return err
+	}
+	req.NoAmount = req.Terms != nil && !namesAmount(sent)
 	req.TenantID = cmp.Or(req.TenantID, c.auth.TenantID)
 
 	// The warning comes first, because retention may delete the runs at once.

@@ -1,6 +1,8 @@
 package nodetest_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -40,6 +42,24 @@ func TestCustomers_Advice(t *testing.T) {
 		_, err := s.AddOffer(t.Context(), unpriced)
 		if !fault.Is(err, fault.InvalidRequest) || !strings.Contains(err.Error(), "--per-run 0") {
 			t.Errorf("got %v, want invalid_request that names --per-run 0", err)
+		}
+
+		post := func(customerID, terms string) error {
+			body := fmt.Sprintf(`{"offer":{"agent_id":"agt_second","customer_id":%q,"terms":%s}}`, customerID, terms)
+			_, err := s.Do(t.Context(), client.Request{Method: "POST", Path: "/v1/federation/offers", Body: json.RawMessage(body)})
+			return err
+		}
+		for _, customerID := range []string{smith.tenantID, "tnt_free"} {
+			for _, terms := range []string{`{}`, `{"repeatable":true}`, `{"cap_usd":0}`} {
+				if err := post(customerID, terms); !fault.Is(err, fault.InvalidRequest) || !strings.Contains(err.Error(), "--per-run 0") {
+					t.Errorf("%s for %s: got %v, want invalid_request that names --per-run 0", terms, customerID, err)
+				}
+			}
+		}
+		for _, terms := range []string{`{"per_run_usd":0}`, `{"repeatable":true}`} { // the second changes the offer
+			if err := post("tnt_free", terms); err != nil {
+				t.Errorf("%s: got %v, want a free offer", terms, err)
+			}
 		}
 
 		s.offerAgain(t, smith, "agt_second", false)

@@ -39,6 +39,8 @@ type Request struct {
 	Terms   *negotiation.Terms `json:"terms"`
 	From    time.Time          `json:"from"`
 	Journal string             `json:"journal"`
+	// NoAmount says that Terms were sent without any of their prices, which isn't the same as a price of 0.
+	NoAmount bool `json:"-"`
 	// Budget and MaxRunCostUSD are set in the grant, unless they are nil.
 	Budget        *Budget  `json:"budget"`
 	MaxRunCostUSD *float64 `json:"max_run_cost_usd"`
@@ -194,6 +196,9 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 		args.PeeringID = peeringID
 		return err
 	})
+	if err == nil && req.NoAmount {
+		err = s.checkNoAmount(ctx, &req, args.PeeringID)
+	}
 	if err == nil {
 		args.Agent, err = s.agentFor(ctx, &req)
 	}
@@ -391,14 +396,42 @@ func (s *Seller) Titles(ctx context.Context) (titles []string, err error) {
 	return slices.Compact(titles), err
 }
 
+func errNoPrice() error {
+	return fault.Invalid("offer.terms",
+		"A new offer to a customer must have a price in offer.terms (--per-run). To make it free, set per_run_usd "+
+			"to 0 (--per-run 0).")
+}
+
+// checkNoAmount refuses a new offer to a customer whose terms name no price. The command can't, because
+// its terms have all amounts.
+func (s *Seller) checkNoAmount(ctx context.Context, req *Request, peeringID string) error {
+	return s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
+		p, err := registry.GetPeering(r, peeringID)
+		switch missing := fault.Is(err, fault.NotFound); {
+		case missing && req.CustomerID != "":
+			return errNoPrice()
+		case missing:
+			return nil
+		case err != nil || !p.IsLocal() || !p.Local.Customer:
+			return err
+		}
+
+		grant, _ := p.Export(req.PartnerTenantID)
+		existing, err := registry.GetOffer(r, p.ID, &grant, req.AgentID)
+		if err == nil && existing == nil {
+			return errNoPrice()
+		}
+		return err
+	})
+}
+
 // checkPrice refuses an offer that would earn nothing by an oversight.
 func (r *Request) checkPrice(p *registry.Peering, a *agent.Agent, isNew bool) error {
 	onlyTokens := r.Terms.Priced() && r.Terms.Fee == 0
 
 	switch {
 	case isNew && p.Local.Customer && r.Terms == nil:
-		return fault.Invalid("offer.terms",
-			"A new offer to a customer must have a price in offer.terms (--per-run). To make it free, use --per-run 0.")
+		return errNoPrice()
 	case onlyTokens && a.OnlyTool != "":
 		return fault.Invalid("offer.terms.per_run_usd",
 			"The offer must have a price per run (--per-run): %s calls no model, so token prices earn nothing.", a.ID)
