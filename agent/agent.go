@@ -123,6 +123,9 @@ type Tool struct {
 	// SealedSecrets are the encrypted secrets of a stored tool, whose Config has masks in their place. It
 	// is empty in a tool that a kind gets to invoke. Only the node sets it, and it is never shown.
 	SealedSecrets []byte `json:"sealed_secrets,omitempty"`
+	// OAuthBinding identifies what the tool's OAuth tokens are for, if its URL is sealed. Commands need
+	// it, and can't derive it from the masked URL. Only the node sets it, and it is never shown.
+	OAuthBinding string `json:"oauth_binding,omitempty"`
 	// IgnoresOAuth marks an outside agent whose config.oauth was stored by a release that ignored it.
 	// Only the node sets it, and it is never shown.
 	IgnoresOAuth bool `json:"ignores_oauth,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/cardtext"
+	"github.com/nexixai/agentos/internal/mask"
 )
 
 // KindA2A is the kind of tools that are outside agents of the Agent2Agent protocol.
@@ -32,6 +33,23 @@ type Card struct {
 func (c *Card) Takes(mediaType string) bool {
 	group, _, _ := strings.Cut(mediaType, "/")
 	return slices.ContainsFunc(c.InputModes, func(mode string) bool { return mode == mediaType || mode == group+"/*" || mode == "*/*" })
+}
+
+// hasSecret reports whether the URL of a card, which may be nil, has a secret.
+func (c *Card) hasSecret() bool { return c != nil && mask.URL(c.URL) != c.URL }
+
+// masked returns a card, which may be nil, without the secrets in its URL. It doesn't change c.
+func (c *Card) masked() *Card {
+	if !c.hasSecret() {
+		return c
+	}
+	return c.withURL(mask.URL(c.URL))
+}
+
+func (c *Card) withURL(address string) *Card {
+	changed := *c
+	changed.URL = address
+	return &changed
 }
 
 // summary returns the description of a tool that has none of its own.

@@ -30,6 +30,8 @@ type Options struct {
 	PrepareTool func(context.Context, *Tool) error
 	// UnsealTool, if set, restores the secrets that PrepareTool has sealed, as far as it can.
 	UnsealTool func(*Tool)
+	// OAuthBinding, if set, returns Tool.OAuthBinding for an open tool.
+	OAuthBinding func(*Tool) string
 	// Seal encrypts and decrypts the secrets in the configs of tools. It is nil on a node without a seal key.
 	Seal credential.Seal
 	// MaySeal reports whether Seal is the cluster's key, and no member lacks it. It is required with Seal.
@@ -57,6 +59,7 @@ type Catalog struct {
 	check    func(*Tool) error
 	prepare  func(context.Context, *Tool) error
 	unseal   func(*Tool)
+	binding  func(*Tool) string
 	seal     credential.Seal
 	maySeal  func(context.Context) bool
 	schemas  func(json.RawMessage) error
@@ -71,7 +74,7 @@ func New(o Options) *Catalog {
 	c := &Catalog{
 		store: o.Store, commands: o.Commands, builtins: slices.Clone(o.Builtins), check: o.CheckTool, schemas: o.CheckOutputSchema,
 		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds, prepare: o.PrepareTool, card: o.Card, unseal: o.UnsealTool,
-		seal: o.Seal, maySeal: o.MaySeal,
+		seal: o.Seal, maySeal: o.MaySeal, binding: o.OAuthBinding,
 		agents: tenancy.Records[Agent]{Table: &o.Commands.agents, Store: o.Store, Log: o.Logger},
 		tools:  tenancy.Records[Tool]{Table: &o.Commands.tools, Store: o.Store, Log: o.Logger},
 	}
@@ -200,6 +203,9 @@ func (c *Catalog) ListTools(ctx context.Context, r storage.Read, tenantID, curso
 // PutTool creates a tool or replaces the one with its id; created reports which. It refuses the id of a builtin tool, and ids
 // that yield the same model-facing name as another tool's.
 func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Tool, created bool, index uint64, err error) {
+	if err := c.keepURL(ctx, &by, &t); err != nil {
+		return nil, false, 0, err
+	}
 	if err := c.checkTool(ctx, by, &t); err != nil {
 		return nil, false, 0, err
 	}
@@ -270,16 +276,31 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 		return nil, 0, err
 	}
 
+	formerCard := t.Card
 	if err := c.pin(withLister(ctx, by), t); err != nil {
 		return nil, 0, err
 	}
 	if err := t.checkApprovalNames(); err != nil && t.offersMoreThan(stored.Offers) { // it may have been renamed
 		return nil, 0, err
 	}
-	done, index, err := c.commands.refreshTool.Do(ctx, c.store, id.New(id.Command), refreshTool{
+
+	refresh := refreshTool{
 		By: by.ForTenant(), ID: toolID, Config: stored.Config, SealedSecrets: stored.SealedSecrets,
 		Offers: t.Offers, LeftOut: t.LeftOut, Card: t.Card, Description: t.Description, UpdatedAt: stored.UpdatedAt,
-	})
+	}
+	sealed, err := c.resealed(ctx, &stored, t)
+	if err != nil {
+		return nil, 0, err
+	}
+	if sealed != nil {
+		refresh.Card = sealed.Card
+		refresh.Resealed = &resealed{
+			Config: sealed.Config, SealedSecrets: sealed.SealedSecrets, OAuthBinding: sealed.OAuthBinding,
+			NewURL: formerCard != nil && formerCard.URL != t.Card.URL,
+		}
+	}
+
+	done, index, err := c.commands.refreshTool.Do(ctx, c.store, id.New(id.Command), refresh)
 	if err != nil {
 		return nil, index, err
 	}

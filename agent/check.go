@@ -37,6 +37,7 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 	}
 	t.TenantID = by.Auth.TenantID
 	t.SealedSecrets = nil
+	t.OAuthBinding = ""
 	t.IgnoresOAuth = false
 
 	if err := c.readOnly(t.ID); err != nil {
@@ -72,6 +73,7 @@ func (c *Catalog) inEffect(stored *Tool) *Tool {
 	t := *OpenTool(c.seal, stored)
 	t.Config = EffectiveConfig(&t)
 	t.SealedSecrets = nil // if this node can't open them, they count as changed
+	t.OAuthBinding = ""
 	t.IgnoresOAuth = false
 	return &t
 }
@@ -82,6 +84,9 @@ func (c *Catalog) inEffect(stored *Tool) *Tool {
 func (c *Catalog) PlanTool(
 	ctx context.Context, by tenancy.Actor, read storage.Read, t Tool, replaced string,
 ) (before, after *Tool, err error) {
+	if err := c.keepURL(ctx, &by, &t); err != nil {
+		return nil, nil, err
+	}
 	if err := c.checkTool(ctx, by, &t); err != nil {
 		return nil, nil, err
 	}

@@ -29,6 +29,10 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 		return err
 	}
 
+	if err := c.keepURL(ctx, by, t); err != nil {
+		return err
+	}
+
 	before := *found
 	shown, sent := membersOf(shownConfig(&before)), membersOf(t.Config)
 	if c.unseal != nil {
@@ -46,6 +50,9 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 	}
 	if kept == "" {
 		return nil
+	}
+	if stored["url"] != nil {
+		shown["url"] = stored["url"]
 	}
 	for _, harmless := range []string{
 		"signing_secret", "headers", "timeout_ms", "tools", "max_data_classification", "failed_is_crash",

@@ -68,7 +68,7 @@ func (c *Catalog) keepOffers(ctx context.Context, t *Tool) (bool, error) {
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
 	}
-	if err != nil || len(former.Offers) == 0 || former.personalURL() != t.personalURL() {
+	if err != nil || len(former.Offers) == 0 || OpenTool(c.seal, former).personalURL() != t.personalURL() {
 		return false, err
 	}
 

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/nexixai/agentos/internal/mask"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
@@ -13,14 +15,16 @@ const ShownSecret = "********"
 // maskJSON is ShownSecret as a JSON value.
 const maskJSON = `"` + ShownSecret + `"`
 
-// secretMembers returns the members of a tool's config that hold secrets. It decides both what
-// responses mask and what the store seals.
+// secretMembers returns the members of a tool's config that hold secrets, beside its URL. It decides both
+// what responses mask and what the store seals.
 func secretMembers() []string { return []string{"oauth", "signing_secret", "headers"} }
 
 // maskMember returns a member of the config of a tool of the given kind with its secrets masked, or
 // nil if it is not a secret member.
 func maskMember(kind, name string, value json.RawMessage) json.RawMessage {
 	switch {
+	case name == "url":
+		return maskURL(value)
 	case !isSecretMember(kind, name):
 		return nil
 	case name == "headers":
@@ -38,6 +42,17 @@ func isSecretMember(kind, name string) bool {
 		return true
 	}
 	return slices.Contains([]string{"http", mcp, KindA2A}, kind) && strictjson.Nearest(name, secretMembers()) != ""
+}
+
+// maskURL returns nil for a URL without secrets, and for a value of another type.
+func maskURL(value json.RawMessage) json.RawMessage {
+	var address string
+	_ = json.Unmarshal(value, &address)
+
+	if masked := mask.URL(address); masked != address {
+		return rawjson.Quote(masked)
+	}
+	return nil
 }
 
 // maskHeaders masks the values of all headers, any of which may be a credential.
@@ -73,7 +88,7 @@ func maskOAuth(value json.RawMessage) json.RawMessage {
 }
 
 // shownConfig returns a tool's config in a form that may be shown. It masks the signing and OAuth
-// secrets and the values of all headers.
+// secrets, the values of all headers, and the secrets in the URL.
 func shownConfig(t *Tool) json.RawMessage {
 	members := membersOf(t.Config)
 	changed := false
@@ -98,6 +113,8 @@ func shownConfig(t *Tool) json.RawMessage {
 // Redact changes t to the form that may be shown.
 func Redact(t *Tool) {
 	t.Config = shownConfig(t)
+	t.Card = t.Card.masked()
 	t.SealedSecrets = nil
+	t.OAuthBinding = ""
 	t.IgnoresOAuth = false
 }

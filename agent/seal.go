@@ -8,6 +8,8 @@ import (
 
 	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
@@ -18,6 +20,9 @@ import (
 
 // memberValues are values of an object's members, by their positions. A name may occur twice.
 type memberValues map[int]json.RawMessage
+
+// cardPosition is the position under which the URL of a tool's card is sealed.
+const cardPosition = -1
 
 // replaceIn returns the object with these values in place of its own.
 func (values memberValues) replaceIn(object json.RawMessage) (json.RawMessage, error) {
@@ -45,16 +50,18 @@ type plainSecrets struct {
 	values, masks memberValues
 }
 
-func findSecrets(kind string, config json.RawMessage) plainSecrets {
+func (s Sealing) findSecrets(kind string, config json.RawMessage) plainSecrets {
 	found := plainSecrets{values: memberValues{}, masks: memberValues{}}
 	position := 0
 
 	_ = rawjson.EachMember(config, func(quoted, value []byte) error { // an empty config has no secrets
 		name := strictjson.Unquote(quoted)
-		if mask := maskMember(kind, name, value); mask != nil && !equalJSON(mask, value) {
+		masked := maskMember(kind, name, value)
+		covered := s.URLs || name != "url"
+		if covered && masked != nil && !equalJSON(masked, value) {
 			found.names = append(found.names, name)
 			found.values[position] = value
-			found.masks[position] = mask
+			found.masks[position] = masked
 		}
 		position++
 		return nil
@@ -62,31 +69,56 @@ func findSecrets(kind string, config json.RawMessage) plainSecrets {
 	return found
 }
 
-// NeedsSealing reports whether t's config has secrets that SealTool would move out of it.
-func NeedsSealing(t *Tool) bool {
-	return len(t.SealedSecrets) == 0 && len(findSecrets(t.Kind, t.Config).names) > 0
+// Sealing says how tools are sealed.
+type Sealing struct {
+	// URLs says that the secrets in the URLs of a tool and its card are sealed too.
+	URLs bool
+	// OAuthBinding returns Tool.OAuthBinding for an open tool. It is nil if no tool uses OAuth.
+	OAuthBinding func(*Tool) string
 }
+
+// SealingIn returns what a store's version allows to seal. An older member would derive the binding
+// of OAuth tokens from the masked URL, and would send messages to the masked URL of a card.
+func SealingIn(r storage.Reader) (Sealing, error) {
+	urls, err := feature.SafeDefaults.IsOn(r, nil)
+	return Sealing{URLs: urls}, err
+}
+
+// Needed reports whether t has secrets that Seal would move out of it. t may be sealed in part.
+func (s Sealing) Needed(t *Tool) bool {
+	return s.coversCard(t) || len(s.findSecrets(t.Kind, t.Config).names) > 0
+}
+
+func (s Sealing) coversCard(t *Tool) bool { return s.URLs && t.Card.hasSecret() }
 
 // sealPurpose ties sealed secrets to their tenant and tool.
 func sealPurpose(t *Tool) string { return "the secrets of " + t.TenantID + "/" + t.ID }
 
-// SealTool returns the stored form of a tool that NeedsSealing.
-func SealTool(seal credential.Seal, t *Tool) (*Tool, error) {
+// Seal returns the stored form of an open tool.
+func (s Sealing) Seal(seal credential.Seal, t *Tool) (*Tool, error) {
 	config, err := json.Marshal(t.Config) // as the store would encode it
 	if err != nil {
 		return nil, err
 	}
 
-	secrets := findSecrets(t.Kind, config)
+	sealed := *t
+	secrets := s.findSecrets(t.Kind, config)
+	if s.coversCard(t) {
+		secrets.values[cardPosition] = rawjson.Quote(t.Card.URL)
+		sealed.Card = t.Card.masked()
+	}
+	if s.OAuthBinding != nil && slices.Contains(secrets.names, "url") {
+		sealed.OAuthBinding = s.OAuthBinding(t)
+	}
+
 	plain, err := rawjson.Marshal(secrets.values)
 	if err != nil {
 		return nil, err
 	}
-
-	sealed := *t
 	if sealed.SealedSecrets, err = seal.Seal(sealPurpose(t), plain); err != nil {
 		return nil, err
 	}
+
 	sealed.Config, err = secrets.masks.replaceIn(config)
 	return &sealed, err
 }
@@ -106,6 +138,14 @@ func OpenTool(seal credential.Seal, t *Tool) *Tool {
 
 	opened := *t
 	opened.SealedSecrets = nil
+	opened.OAuthBinding = ""
+
+	// A refresh may have replaced the card since it was sealed.
+	var cardURL string
+	if json.Unmarshal(values[cardPosition], &cardURL) == nil && t.Card != nil && t.Card.URL == mask.URL(cardURL) {
+		opened.Card = t.Card.withURL(cardURL)
+	}
+
 	if opened.Config, err = values.replaceIn(t.Config); err != nil {
 		return t
 	}
@@ -125,10 +165,43 @@ func CheckOpen(t *Tool) error {
 // storedForm seals a tool that is being put, if every member has the seal key. Otherwise package
 // toolseal does it later.
 func (c *Catalog) storedForm(ctx context.Context, t *Tool) (*Tool, error) {
-	if c.seal == nil || !NeedsSealing(t) || !c.maySeal(ctx) {
+	if c.seal == nil {
 		return t, nil
 	}
-	return SealTool(c.seal, t)
+
+	sealing, err := c.sealing(ctx)
+	if err != nil || !sealing.Needed(t) || !c.maySeal(ctx) {
+		return t, err
+	}
+	return sealing.Seal(c.seal, t)
+}
+
+// sealing returns how tools are sealed now.
+func (c *Catalog) sealing(ctx context.Context) (sealing Sealing, err error) {
+	err = c.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		sealing, err = SealingIn(r)
+		return err
+	})
+
+	sealing.OAuthBinding = c.binding
+	return sealing, err
+}
+
+// resealed returns the sealed form of an outside agent with a new card, or nil if its stored secrets can
+// stay as they are. t is open.
+func (c *Catalog) resealed(ctx context.Context, stored, t *Tool) (*Tool, error) {
+	if c.seal == nil || t.Card == nil {
+		return nil, nil
+	}
+
+	sealing, err := c.sealing(ctx)
+	if err != nil || !sealing.URLs || !t.Card.hasSecret() {
+		return nil, err
+	}
+	if len(stored.SealedSecrets) == 0 && !c.maySeal(ctx) {
+		return nil, nil
+	}
+	return sealing.Seal(c.seal, t)
 }
 
 // SecretNotices says whether a stored tool's secrets are unencrypted or ignored.
@@ -142,8 +215,10 @@ func (c *Catalog) SecretNotices(ctx context.Context, tenantID, toolID string) (n
 		if t.IgnoresOAuth {
 			notices = append(notices, ignoredOAuthNotice)
 		}
-		if c.maySeal == nil || !t.hasReadableSecrets(t.usesOAuthMember()) {
-			return nil
+
+		sealing, err := SealingIn(s)
+		if err != nil || c.maySeal == nil || !sealing.hasReadableSecrets(t, t.usesOAuthMember()) {
+			return err
 		}
 
 		notices = append(notices, unencryptedNotice)
@@ -155,7 +230,8 @@ func (c *Catalog) SecretNotices(ctx context.Context, tenantID, toolID string) (n
 // PlannedSecretNotices returns what SecretNotices would after a put of t, which is a result of PlanTool.
 func (c *Catalog) PlannedSecretNotices(ctx context.Context, t *Tool) []string {
 	preparesOAuth := t.usesOAuthMember() || t.isA2A(c.kinds) // a plan fetches no card
-	if c.maySeal == nil || !t.hasReadableSecrets(preparesOAuth) {
+	sealing, err := c.sealing(ctx)
+	if err != nil || c.maySeal == nil || !sealing.hasReadableSecrets(t, preparesOAuth) {
 		return nil
 	}
 
@@ -174,8 +250,8 @@ func (t *Tool) usesOAuthMember() bool {
 	return supported && !t.IgnoresOAuth
 }
 
-// hasReadableSecrets is NeedsSealing without the OAuth secrets that Options.PrepareTool has encrypted.
-func (t *Tool) hasReadableSecrets(preparedOAuth bool) bool {
+// hasReadableSecrets is Needed without the OAuth secrets that Options.PrepareTool has encrypted.
+func (s Sealing) hasReadableSecrets(t *Tool, preparedOAuth bool) bool {
 	readable := func(name string) bool { return name != "oauth" || !preparedOAuth }
-	return slices.ContainsFunc(findSecrets(t.Kind, t.Config).names, readable)
+	return s.coversCard(t) || slices.ContainsFunc(s.findSecrets(t.Kind, t.Config).names, readable)
 }

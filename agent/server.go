@@ -63,7 +63,7 @@ func (t *Tool) Offered() []Tool {
 			ID: o.ToolID, TenantID: t.TenantID, Name: ToolName(o.ToolID), Kind: t.Kind, Description: o.Description, InputSchema: o.InputSchema,
 			Idempotent: t.Idempotent, Approval: t.Approval, WaitMS: t.WaitMS, Server: t.ID,
 			SeparateApprover: t.SeparateApprover, SendCaller: t.SendCaller, RetryForMS: t.RetryForMS, AutoApprove: t.AutoApprove,
-			SealedSecrets: t.SealedSecrets,
+			SealedSecrets: t.SealedSecrets, OAuthBinding: t.OAuthBinding,
 		}
 		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
 		if op, ok := operations[o.Name]; ok {
@@ -164,6 +164,17 @@ type refreshTool struct {
 	Card        *Card     `json:"card,omitempty"`
 	Description string    `json:"description,omitempty"`
 	UpdatedAt   time.Time `json:"updated_at,omitzero"`
+	// Resealed is set if the URL of Card is masked.
+	Resealed *resealed `json:"resealed,omitempty"`
+}
+
+// resealed is the sealed form of an outside agent whose secrets include the URL of its new card.
+type resealed struct {
+	Config        json.RawMessage `json:"config"`
+	SealedSecrets []byte          `json:"sealed_secrets"`
+	OAuthBinding  string          `json:"oauth_binding,omitempty"`
+	// NewURL says that the card's URL has changed, which the masks may hide.
+	NewURL bool `json:"new_url,omitempty"`
 }
 
 // outdatedBy reports whether the stored tool differs from the one with which the server was asked.
@@ -177,6 +188,13 @@ func (r *refreshTool) outdatedBy(stored *Tool) bool {
 
 	dependsOnMore := r.Card != nil || len(stored.Bind) > 0
 	return dependsOnMore && !stored.UpdatedAt.Equal(r.UpdatedAt)
+}
+
+func (r *refreshTool) changesCard(former *Tool) bool {
+	if r.Resealed == nil {
+		return !reflect.DeepEqual(former.Card, r.Card)
+	}
+	return r.Resealed.NewURL || !reflect.DeepEqual(former.Card.masked(), r.Card)
 }
 
 // Refreshed is a server with its new definitions, and how they differ from the former ones. Its lists have the ids of tools.
@@ -200,8 +218,18 @@ func (c *Commands) evalRefreshTool(tx storage.Tx, r refreshTool) (Refreshed, err
 	done.compare(former.Offers)
 	if r.Card != nil {
 		done.Tool.Card, done.Tool.Description = r.Card, r.Description
-		if !reflect.DeepEqual(former.Card, r.Card) {
+		if r.changesCard(former) {
 			done.Changed = append(done.Changed, r.ID)
+		}
+	}
+	if r.Resealed != nil {
+		done.Tool.Config = r.Resealed.Config
+		done.Tool.SealedSecrets = r.Resealed.SealedSecrets
+		done.Tool.OAuthBinding = r.Resealed.OAuthBinding
+	}
+	if r.Card.hasSecret() { // the leader has to seal it
+		if err := c.toolChanged(tx, r.By.TenantID, r.ID, &done.Tool); err != nil {
+			return Refreshed{}, err
 		}
 	}
 	if err := c.takeNames(tx, &done.Tool); err != nil {

@@ -5,7 +5,6 @@ import (
 	"reflect"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/api/internal/impact"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/storage"
@@ -57,7 +56,6 @@ func (c *call) toolImpact(before, after *agent.Tool) []string {
 	}
 
 	found := c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
-	found = append(found, toolauth.ChangeWarnings(before, after)...)
 	return append(found, c.loginMemoryWarnings(after)...)
 }
 

@@ -62,7 +62,7 @@ func (c *call) toolPlanner() *planner[agent.Tool, agent.Tool] {
 		mask:      func(t agent.Tool) *agent.Tool { return redacted(&t) },
 		compare: func(t agent.Tool) (before, after *agent.Tool, err error) {
 			before, after, err = catalog.PlanTool(c.ctx(), c.actor(), latest(), t, cmp.Or(c.planned, new(planned)).ReplacedTool)
-			if err == nil && c.planned != nil { // a put gets this warning from toolImpact
+			if err == nil && c.planned != nil { // a put gets this warning after it has succeeded
 				c.bodyWarnings = append(c.bodyWarnings, toolauth.ChangeWarnings(before, after)...)
 			}
 			return before, after, err

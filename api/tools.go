@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/agentcheck"
 	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -20,6 +21,7 @@ import (
 
 func tools(c *call) resource[agent.Tool, agent.Tool] {
 	var login []member
+	var loginWarnings []string
 	return resource[agent.Tool, agent.Tool]{
 		noun: "tool", plural: "tools", param: "tool_id", approvals: true,
 		get: func(ctx context.Context, r storage.Read, tenantID, toolID string) (*agent.Tool, uint64, error) {
@@ -48,7 +50,12 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			if err != nil {
 				return nil, false, 0, err
 			}
+
+			before, _, _ := c.s.o.Catalog.GetTool(ctx, storage.Read{}, by.Auth.TenantID, t.ID) // a new tool has no logins
 			stored, isNew, index, err := c.s.o.Catalog.PutTool(ctx, by, t)
+			if err == nil { // these need the unredacted tools
+				loginWarnings = append(c.keptOffersWarnings(stored), toolauth.ChangeWarnings(before, stored)...)
+			}
 			return redacted(stored), isNew, index, err
 		},
 		status:  func(*agent.Tool) []member { return login },
@@ -87,7 +94,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			if c.planned != nil && (t.Kind != agent.KindREST || !t.IsServer()) { // the others need the tool's server
 				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), rule.ToolWarnings(t), c.agentToolWarnings(t))
 			}
-			return slices.Concat(c.s.o.Catalog.ToolWarnings(c.ctx(), t), rule.ToolWarnings(t), c.agentToolWarnings(t), c.keptOffersWarnings(t))
+			return slices.Concat(c.s.o.Catalog.ToolWarnings(c.ctx(), t), rule.ToolWarnings(t), c.agentToolWarnings(t), loginWarnings)
 		},
 		notices:      c.toolNotices,
 		consequences: c.toolImpact,

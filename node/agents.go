@@ -195,6 +195,7 @@ func (n *Node) openCatalog() {
 		CheckTool:         n.checkTool,
 		PrepareTool:       w.toolAuth.Prepare,
 		UnsealTool:        w.toolAuth.Unseal,
+		OAuthBinding:      toolauth.Binding,
 		Seal:              n.toolSeal(),
 		MaySeal:           n.maySealPut,
 		CheckOutputSchema: n.checkOutputSchema,

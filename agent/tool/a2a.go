@@ -122,7 +122,10 @@ func (s *Set) Card(ctx context.Context, t *agent.Tool) (*agent.Card, error) {
 		return nil, err
 	}
 	card, err := fetchCard(ctx, o, fault.Unavailable)
-	return (*agent.Card)(card), err
+	if err != nil {
+		return nil, maskError(o.Credentials, err)
+	}
+	return (*agent.Card)(card), nil
 }
 
 // fetchCard returns an agent's card. If that is late, the error has the code ifLate, and is not

@@ -53,6 +53,9 @@ type serverConfig struct {
 	URL     string            `json:"url"`
 	Headers map[string]string `json:"headers"`
 	OAuth   *Config           `json:"oauth"`
+
+	// sealedBinding is the binding of a tool whose URL is masked.
+	sealedBinding string
 }
 
 // configOf returns the config of an MCP server, REST API or outside agent that uses OAuth, or nil for
@@ -67,11 +70,25 @@ func configOf(t *agent.Tool) *serverConfig {
 	if !mayUseOAuth || strictjson.Decode(t.Config, &c) != nil || c.OAuth == nil {
 		return nil
 	}
+
+	c.sealedBinding = t.OAuthBinding
 	return &c
+}
+
+// Binding returns agent.Tool.OAuthBinding for an open tool, or "" if that doesn't use OAuth.
+func Binding(t *agent.Tool) string {
+	if c := configOf(t); c != nil {
+		return c.binding()
+	}
+	return ""
 }
 
 // binding identifies what tokens were issued for. They are dropped when it changes.
 func (c *serverConfig) binding() string {
+	if c.sealedBinding != "" {
+		return c.sealedBinding
+	}
+
 	o := c.OAuth
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %t %q %q %q", c.URL, c.interactive(), o.ClientID, o.Issuer, o.Scopes))
 	if o.TokenURL != "" {

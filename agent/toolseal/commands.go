@@ -2,8 +2,10 @@ package toolseal
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
+	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
@@ -51,8 +53,13 @@ func Request(tx storage.Tx) error {
 }
 
 func requestIfUnsealed(tx storage.Tx, _, _ string, t *agent.Tool) error {
-	if t == nil || !agent.NeedsSealing(t) {
+	if t == nil {
 		return nil
+	}
+
+	sealing, err := agent.SealingIn(tx)
+	if err != nil || !sealing.Needed(t) {
+		return err
 	}
 	return Request(tx)
 }
@@ -77,11 +84,19 @@ type sealArgs struct {
 	Expected      []byte          `json:"expected"`
 	Config        json.RawMessage `json:"config"`
 	SealedSecrets []byte          `json:"sealed_secrets"`
+	// OAuthBinding and Card are set only if URLs are sealed.
+	OAuthBinding string      `json:"oauth_binding,omitempty"`
+	Card         *agent.Card `json:"card,omitempty"`
 }
 
 // digest identifies all that the sealed form of a tool depends on.
 func digest(t *agent.Tool) []byte {
-	sum := sha256.Sum256(append([]byte(t.Kind+"\n"), t.Config...))
+	var card []byte
+	if t.Card != nil {
+		card, _ = json.Marshal(t.Card) // strings always encode
+	}
+
+	sum := sha256.Sum256(slices.Concat([]byte(t.Kind+"\n"), t.Config, t.SealedSecrets, card))
 	return sum[:]
 }
 
@@ -99,6 +114,8 @@ func (c *Commands) evalSeal(tx storage.Tx, a sealArgs) (none struct{}, err error
 	sealed := *stored
 	sealed.Config = a.Config
 	sealed.SealedSecrets = a.SealedSecrets
+	sealed.OAuthBinding = a.OAuthBinding
+	sealed.Card = cmp.Or(a.Card, stored.Card)
 	return none, c.tools.Set(tx, a.TenantID, &sealed)
 }
 
@@ -121,7 +138,7 @@ func maskedResult(result json.RawMessage) json.RawMessage {
 		}
 
 		t.NormalizeCase()
-		if !agent.NeedsSealing(&t) {
+		if everything := (agent.Sealing{URLs: true}); !everything.Needed(&t) {
 			return nil
 		}
 

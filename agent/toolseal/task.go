@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -97,7 +98,12 @@ func (s *sealer) requestedRound(ctx context.Context) (round uint64, err error) {
 // sealAll seals the tools of all tenants, and reports whether none has failed.
 func (s *sealer) sealAll(ctx context.Context) (complete bool, err error) {
 	var tenantIDs []string
+	var sealing agent.Sealing
 	err = s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		if sealing, err = agent.SealingIn(r); err != nil {
+			return err
+		}
+
 		tenantIDs, err = tenancy.TenantIDs(r)
 		return err
 	})
@@ -105,15 +111,16 @@ func (s *sealer) sealAll(ctx context.Context) (complete bool, err error) {
 		return false, err
 	}
 
+	sealing.OAuthBinding = toolauth.Binding
 	complete = true
 	for _, tenantID := range tenantIDs {
-		tools, err := s.unsealedTools(ctx, tenantID)
+		tools, err := s.unsealedTools(ctx, sealing, tenantID)
 		if err != nil {
 			return false, err
 		}
 
 		for _, t := range tools {
-			if !s.task.Try(tenantID+"/"+t.ID, func() error { return s.seal(ctx, &t) }) {
+			if !s.task.Try(tenantID+"/"+t.ID, func() error { return s.seal(ctx, sealing, &t) }) {
 				complete = false
 			}
 		}
@@ -121,12 +128,12 @@ func (s *sealer) sealAll(ctx context.Context) (complete bool, err error) {
 	return complete, nil
 }
 
-func (s *sealer) unsealedTools(ctx context.Context, tenantID string) (tools []agent.Tool, err error) {
+func (s *sealer) unsealedTools(ctx context.Context, sealing agent.Sealing, tenantID string) (tools []agent.Tool, err error) {
 	records := tenancy.Records[agent.Tool]{Table: s.o.Commands.tools, Log: s.o.Logger}
 
 	err = s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		return r.Scan(storage.Prefix(records.Table.Key(tenantID, "")), func(key string, raw []byte) bool {
-			if t, ok := records.Readable(strings.Clone(key), raw); ok && agent.NeedsSealing(&t) {
+			if t, ok := records.Readable(strings.Clone(key), raw); ok && sealing.Needed(&t) {
 				tools = append(tools, t)
 			}
 			return true
@@ -135,15 +142,27 @@ func (s *sealer) unsealedTools(ctx context.Context, tenantID string) (tools []ag
 	return tools, err
 }
 
-func (s *sealer) seal(ctx context.Context, t *agent.Tool) error {
-	sealed, err := agent.SealTool(s.o.Seal, t)
+func (s *sealer) seal(ctx context.Context, sealing agent.Sealing, t *agent.Tool) error {
+	opened := agent.OpenTool(s.o.Seal, t)
+	if err := agent.CheckOpen(opened); err != nil { // its key is lost, so only a put can repair the tool
+		s.o.Logger.Warn("failed to encrypt the URL of a tool", zap.String("tenant_id", t.TenantID), zap.Error(err))
+		return nil
+	}
+
+	sealed, err := sealing.Seal(s.o.Seal, opened)
 	if err != nil {
 		return err
 	}
 
-	_, _, err = s.o.Commands.seal.Do(ctx, s.o.Store, "", sealArgs{
-		TenantID: t.TenantID, ToolID: t.ID, Expected: digest(t), Config: sealed.Config, SealedSecrets: sealed.SealedSecrets,
-	})
+	args := sealArgs{
+		TenantID: t.TenantID, ToolID: t.ID, Expected: digest(t),
+		Config: sealed.Config, SealedSecrets: sealed.SealedSecrets, OAuthBinding: sealed.OAuthBinding,
+	}
+	if sealing.URLs {
+		args.Card = sealed.Card
+	}
+
+	_, _, err = s.o.Commands.seal.Do(ctx, s.o.Store, "", args)
 	return err
 }
 

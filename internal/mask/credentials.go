@@ -31,12 +31,16 @@ func ForServer(address string, headers map[string]string) *Set {
 
 // addOpaque adds a value whose name says nothing about it. Many services take their keys under such names.
 func (s *Set) addOpaque(name, value string) {
+	if isOpaque(name, value) {
+		s.addEscaped(value, true)
+	}
+}
+
+func isOpaque(name, value string) bool {
 	words := wordsOf(strings.ToLower(name))
 	isID := len(words) > 0 && words[len(words)-1] == "id"
 
-	if len(value) >= MinOpaque && !isID && !isOrdinary("", value) {
-		s.addEscaped(value, true)
-	}
+	return len(value) >= MinOpaque && !isID && !isOrdinary("", value)
 }
 
 // addHeader adds each word of a header's value, and the parts that a server may quote alone. named says
@@ -105,20 +109,30 @@ func (s *Set) addBasic(encoded string) {
 func (s *Set) addURL(u *url.URL) {
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
 		name, value, _ := strings.Cut(pair, "=")
-		if resemblesCredential(name) || name == "code" { // that is Azure's
-			s.addEscaped(value, isSecretPair(name, value))
-		} else {
-			s.addOpaque(name, value)
+		if secret := isSecretParameter(name, value); secret || resemblesParameter(name) {
+			s.addEscaped(value, secret)
 		}
 	}
 
 	// A path may have a key, but as well an id that results need.
 	for segment := range strings.SplitSeq(u.Path, "/") {
-		if len(segment) >= MinOpaque && looksRandom(segment) {
+		if mayBeKey(segment) {
 			s.add(segment, false)
 		}
 	}
 }
+
+// resemblesParameter is resemblesCredential for a parameter of a query. Azure's keys are named code.
+func resemblesParameter(name string) bool { return resemblesCredential(name) || name == "code" }
+
+func isSecretParameter(name, value string) bool {
+	if resemblesParameter(name) {
+		return isSecretPair(name, value)
+	}
+	return isOpaque(name, value)
+}
+
+func mayBeKey(segment string) bool { return len(segment) >= MinOpaque && looksRandom(segment) }
 
 // addEscaped adds a value as it is written, and with its percent signs decoded.
 func (s *Set) addEscaped(value string, inResults bool) {

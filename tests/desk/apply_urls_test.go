@@ -23,7 +23,6 @@ func exportSecretURLs(r *repository) {
 	r.Want(t, 201, "PUT", "/v1/webhooks/whk_path", harness.JSON(`{"webhook":{"url":%q,"agent_ids":[]}}`, inPath))
 	r.Want(t, 201, "PUT", "/v1/agents/agt_text", `{"agent":{"instructions":"Read\npostgres://ann:pw@db.invalid/shop."}}`)
 	r.run(0, "export out", "TOOL_QUERY_URL, WHK_PATH_URL",
-		"warning: tool tool.plain: config.url has a URL that may contain a secret",
 		"warning: agent agt_text: instructions has a URL that may contain a secret")
 	for file, want := range map[string]string{
 		"tools/tool.query.yaml": "from_env: TOOL_QUERY_URL", "webhooks/whk_path.yaml": "from_env: WHK_PATH_URL",

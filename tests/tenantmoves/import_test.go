@@ -171,12 +171,15 @@ func TestImport_Tools(t *testing.T) {
 	dir := old.export(t)
 	exported := harness.Answer{Body: []byte(old.run(t, 0, "export", "files", "--output", "json").Stdout)}
 	for _, variable := range exported.At("variables").([]any) {
-		if variable != "TOOL_SIGNED_URL" { // a tenant's export has whole URLs
-			n.importFrom(t, dir, 2, "--all").says(fmt.Sprint(variable, " must be set"))
-			n.env = append(n.env, fmt.Sprint(variable, "=", secret))
+		value := secret
+		if variable == "TOOL_SIGNED_URL" {
+			value = server.URL + "/hook?token=" + secret
 		}
+
+		n.importFrom(t, dir, 2, "--all").says(fmt.Sprint(variable, " must be set"))
+		n.env = append(n.env, fmt.Sprint(variable, "=", value))
 	}
-	wantEqual(t, "the number of variables", len(n.env), 4)
+	wantEqual(t, "the number of variables", len(n.env), 5)
 
 	n.importFrom(t, dir, 0, "--all").says("tool 6 0 0 0 0").omits(secret, "The stored", "not found")
 	n.writesNothing(t, func() { n.importFrom(t, dir, 0, "--all", "--overwrite").says("tool 0 0 6 0 0") })
@@ -188,7 +191,6 @@ func TestImport_Tools(t *testing.T) {
 	wantEqual(t, "the definitions", got, want)
 
 	// The node compares the sealed secrets with the variables' values.
-	n.env = append(n.env, "TOOL_SIGNED_URL="+server.URL+"/hook?token="+secret)
 	n.run(t, 0, "diff", "-f", filepath.Join(old.dir, "files"), "--exit-code")
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 )
 
 // FetchCard gets the card at a well-known path below o.URL, or at o.URL itself, and decodes it.
@@ -89,6 +90,6 @@ func (o *Options) fetchFirst(ctx context.Context, places ...*url.URL) (*Card, er
 		return DecodeCard(body, *o)
 	}
 
-	path := strings.TrimPrefix(places[0].EscapedPath(), "/") // it has none if the URL has no path
+	path := strings.TrimPrefix(mask.URL(places[0].EscapedPath()), "/") // it has none if the URL has no path
 	return nil, refuseCard("card_missing", "There is no A2A agent card at %.200s/%.200s.", host, path)
 }

@@ -55,17 +55,13 @@ func (*Kind) CheckArguments(t *agent.Tool, input json.RawMessage) error {
 	return err
 }
 
-// Warnings names an address that this node doesn't connect to, a readable credential, and arguments
-// that are never checked or sent.
+// Warnings names an address that this node doesn't connect to, and arguments that are never
+// checked or sent.
 func (k *Kind) Warnings(ctx context.Context, t *agent.Tool) []string {
 	c, _ := configOf(t) // Check has accepted it
 	warnings := tool.Reachable(ctx, k.Client, c.URL)
 	if c.OAuth != nil && len(warnings) == 0 {
 		warnings = tool.Reachable(ctx, k.Client, c.OAuth.TokenURL)
-	}
-	if len(c.querySecrets()) > 0 {
-		warnings = append(warnings, "config.url seems to contain a credential. It is stored unencrypted, and shown to "+
-			"everyone who can read the tool; use a header if the API accepts one.")
 	}
 	for _, o := range c.Operations {
 		for _, note := range tool.Unchecked(o.InputSchema) {

@@ -8463,7 +8463,7 @@ components:
         history: {type: boolean, nullable: true, description: "For `agent`: with `true`, the tool's calls within one run form one conversation, so the called agent sees the earlier calls and its answers. Default: `false`."}
         organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the called agent's run."}
         output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the called agent's answer must match. The schema may be up to 64 KiB, and doesn't count towards the size limit of `config`."}
-        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card (its published description). The URL must not contain a user or password. A private address must be in the node setting `tool-networks`."}
+        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card (its published description). The URL must not contain a user or password. Responses mask a key in its query or path, and a put that returns the mask keeps the key. A private address must be in the node setting `tool-networks`."}
         signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object

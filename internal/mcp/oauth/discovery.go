@@ -11,6 +11,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/oauthex"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/mcp"
 )
 
@@ -86,7 +87,7 @@ func (t *transport) resourceMetadata(
 		case !covers(doc.Resource, server):
 			return nil, fault.New(fault.InvalidRequest,
 				"Invalid OAuth metadata from the MCP server %.200s: the resource %.200q does not match the server's URL.",
-				server.Host, doc.Resource)
+				server.Host, mask.URL(doc.Resource))
 		default:
 			return &doc, nil
 		}

@@ -29,6 +29,8 @@ func Declare(reg *storage.Registry, agents *agent.Commands) {
 		// Reading all usage records takes too long for a command, so a background task does the work.
 		{Version: 22, Apply: backend.RequestReviews},
 		{Version: 22, Apply: model.DropBillingIDs},
+		// From this version on, the secrets in URLs are sealed too.
+		{Version: 22, Apply: toolseal.Request},
 	} {
 		reg.Declare(migration)
 	}

@@ -25,8 +25,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "export DIR", Short: "Write the tenant's agents, tools and other objects as files for apply",
 		Long: `Write the tenant's rulesets, tools, agents, routes, schedules and webhooks as files that "agentos apply" reads.
-A node never returns a secret, so each is written as {from_env: NAME}. So is the URL of a tool or a webhook that seems to
-contain one; "agentos tools get" and "agentos webhooks get" show its value. No file is overwritten.
+A node never returns a secret, so each is written as {from_env: NAME}. So is the URL of a tool or a webhook that
+contains one; "agentos webhooks get" shows a webhook's. No file is overwritten.
 
 "agentos tenants export" writes all of a tenant's data instead, including its runs.`,
 		Example: "  agentos export desk", Args: cli.ExactArgs(1, "one directory"),
@@ -114,6 +114,7 @@ func (e *export) add(a *cli.App, o storedObject) error {
 			variable := e.variable(o.id, f.path)
 			e.Variables = append(e.Variables, variable)
 			f.value, err = json.Marshal(source{FromEnv: variable})
+		case f.path == toolURL:
 		case isOperationDescription(f.path): // links to an API's documentation look like tokens
 		case hasSecretURL(text), f.typ == urlField && strings.Contains(text, "?"):
 			a.Say("warning: %s: %s has a URL that may contain a secret; check it before you commit the file",
@@ -136,7 +137,7 @@ func (e *export) add(a *cli.App, o storedObject) error {
 
 // holdsSecret reports whether an export writes a variable in place of f.
 func (f *field) holdsSecret() bool {
-	secretURL := f.typ == urlField && hasSecretURL(decoded[string](f.value))
+	secretURL := f.typ == urlField && isSecretURL(f.path, decoded[string](f.value))
 	return f.typ == secretField || secretURL
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 
@@ -16,7 +17,7 @@ import (
 const triggerSecret = "event.secret"
 
 // nameVariables gives each secret that a tenant's export lacks the variable that "agentos export"
-// names for it. A tenant's export has whole URLs, so those need none, but they stay out of messages.
+// names for it. URLs that the export has whole need none, but they stay out of messages.
 func nameVariables(all []*Definition) {
 	e := &export{taken: make(map[string]bool)}
 	contested := contestedVariables(all)
@@ -34,7 +35,7 @@ func nameVariables(all []*Definition) {
 				variable = fmt.Sprintf("%s_%08X", name, crc32.ChecksumIEEE([]byte(d.ID+" "+f.path)))
 			}
 
-			if f.typ == urlField {
+			if f.isWholeURL() {
 				d.object.hidden = append(d.object.hidden, *f)
 			} else if d.Noun == nounTool {
 				d.variables[f.path] = variable
@@ -42,6 +43,11 @@ func nameVariables(all []*Definition) {
 			return nil
 		})
 	}
+}
+
+// isWholeURL reports whether f is a URL in which a node has masked nothing.
+func (f *field) isWholeURL() bool {
+	return f.typ == urlField && !mask.InURL(decoded[string](f.value))
 }
 
 // contestedVariables returns the names that the secrets of several tools would have. Numbering those
@@ -52,7 +58,7 @@ func contestedVariables(all []*Definition) map[string]bool {
 
 	for _, d := range all {
 		_, _ = rewrite(d.object.definition, func(f *field) error {
-			if d.Noun != nounTool || !f.holdsSecret() || f.typ == urlField {
+			if d.Noun != nounTool || !f.holdsSecret() || f.isWholeURL() {
 				return nil
 			}
 

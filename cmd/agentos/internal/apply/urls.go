@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/internal/mask"
 )
 
 var (
@@ -18,7 +19,19 @@ var (
 	longWord = regexp.MustCompile(`[\w-]{16,}`)
 )
 
+// toolURL is the path of the URL whose secrets nodes mask.
+const toolURL = "config.url"
+
+// isSecretURL reports whether the URL at a path has a secret, or a mask in place of one.
+func isSecretURL(path, address string) bool {
+	if path != toolURL {
+		return hasSecretURL(address)
+	}
+	return mask.InURL(mask.URL(address))
+}
+
 // hasSecretURL reports whether text contains a URL that probably has a credential. No rule can be sure.
+// It is for the texts that nodes don't mask.
 func hasSecretURL(text string) bool {
 	isToken := func(word string) bool {
 		return strings.ContainsAny(word, "0123456789") && strings.ToLower(word) != strings.ToUpper(word)
@@ -30,14 +43,14 @@ func hasSecretURL(text string) bool {
 	})
 }
 
-// maskURLs hides a change of a URL if the old or the new one is a secret. Nodes don't mask URLs.
+// maskURLs hides a change of a URL if the old or the new one is a secret. Nodes mask only toolURL.
 func (o *object) maskURLs(changes []jsondiff.Change) {
 	for i, c := range changes {
 		if plainField.member(c.Member, "") != urlField {
 			continue
 		}
 		hidden := slices.ContainsFunc(o.hidden, func(f field) bool { return f.path == c.Member })
-		if hidden || hasSecretURL(decoded[string](c.Before)) || hasSecretURL(decoded[string](c.After)) {
+		if hidden || isSecretURL(c.Member, decoded[string](c.Before)) || isSecretURL(c.Member, decoded[string](c.After)) {
 			changes[i] = jsondiff.Change{Member: c.Member, Secret: true}
 		}
 	}
