@@ -253,7 +253,7 @@ func (w *credentialWorld) putTool(t *testing.T, kind, login string) *quotingTool
 		config += `,"response_headers":["X-Note"],"operations":[{"name":"call","description":"Calls.","method":"POST",` +
 			`"path":"/call{?text}","input_schema":{"type":"object","properties":{"text":{"type":"string"}}}}]`
 	case "a2a":
-		config += `,"max_data_classification":"restricted"`
+		config += `,"max_data_classification":"restricted","failed_is_crash":false` // so that a buyer gets the text
 	}
 	tool.server.learn(known)
 
@@ -411,15 +411,10 @@ func (w *credentialWorld) checkEvidence(t *testing.T) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	for _, marker := range []string{keyMarker, basicLogin, mcpserver.SecretPrefix} {
+	for _, marker := range []string{keyMarker, urlMarker, basicLogin, mcpserver.SecretPrefix} {
 		if places := w.seen.places(marker); len(places) > 0 {
 			t.Errorf("%s is in %q, want it nowhere", marker, places)
 		}
-	}
-
-	withTool := []string{"API", "export: tools.jsonl", "seller: data directory"}
-	if places := w.seen.places(urlMarker); !slices.Equal(places, withTool) {
-		t.Errorf("the key in a URL is in %q, want it only where the tool is: %q", places, withTool)
 	}
 
 	// The search finds what the servers have said beside their credentials.

@@ -63,7 +63,7 @@ func TestMigrations_BetweenVersions(t *testing.T) {
 		{20, 21, applied{sealRequests: 1}},
 		{15, 21, applied{privateMemory: true, sealRequests: 1}},
 		{1, 21, applied{namespaces: true, privateMemory: true, sealRequests: 1}},
-		{21, 22, applied{}},
+		{21, 22, applied{sealRequests: 1}},
 	} {
 		t.Run(fmt.Sprintf("%d to %d", c.from, c.to), func(t *testing.T) {
 			s := newOldStore(t, c.from)
