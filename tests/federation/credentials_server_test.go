@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// keyMarker begins each sealed credential, and urlMarker the one in a URL, which the seller stores as it is.
+	// keyMarker begins each sealed credential, except that urlMarker begins the one in a URL.
 	keyMarker = "zqkey"
 	urlMarker = "zqurl"
 	// projectID is the value of a header that is no credential.
