@@ -65,5 +65,8 @@ func (s *State) forModel(c *toolCall, body *payload.ToolCallCompleted) string {
 	}
 	shown := *body
 	shown.Error = errorOf(reduced)
+	if body.Error.Acted() {
+		shown.Error = shown.Error.AfterEffect()
+	}
 	return shown.ForModel()
 }

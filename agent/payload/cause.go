@@ -2,6 +2,7 @@ package payload
 
 import (
 	"maps"
+	"regexp"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -71,14 +72,21 @@ func (e *Error) OfTool() bool {
 		(e.Code.Retryable() || e.Details["status"] != nil || e.Details["login_required"] != nil)
 }
 
+// Acted reports whether e is the error of a run that has acted, or of the call that has created such a run.
+func (e *Error) Acted() bool { return e.Details[fault.DetailActed] == true }
+
+// adviceToRetry matches the end of a sentence that advises to repeat a request.
+var adviceToRetry = regexp.MustCompile(`; (try again|retry)\b[^.]*`)
+
 // AfterEffect returns e as the error of a run that has acted. An unknown outcome has its own advice.
 func (e *Error) AfterEffect() *Error {
-	if e.Uncertain() || e.Details[fault.DetailActed] == true {
+	if e.Uncertain() || e.Acted() {
 		return e
 	}
 
 	marked := e.With(fault.DetailActed, true)
 	marked.Retryable = false
+	marked.Message = Text(adviceToRetry.ReplaceAllString(string(e.Message), ""))
 	marked.Message += " A tool of the run has already acted, so a new run may repeat its effect; resume the run instead."
 	return marked
 }

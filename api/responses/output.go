@@ -218,6 +218,9 @@ func (x *exchange) finish(r *model.ChatResult) {
 	case said != "" || !begun && len(m.ToolCalls)+o.remarks == 0: // without any message, clients would ask again
 		x.addText(kindOfMessage(m.Refused), said)
 	}
+	if m.Refused && o.open != nil && o.open.textKind == messageKind { // the backend has said so after the words
+		o.open.textKind = refusalKind
+	}
 	if o.open == nil || o.open.textKind != reasoningKind {
 		x.closeItem(status, nil)
 	}

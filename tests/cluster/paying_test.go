@@ -176,6 +176,45 @@ func TestPaying_Retries(t *testing.T) {
 	}
 }
 
+// TestPaying_Unfinished checks the two other ways in which a payment could look as if it hadn't been made.
+func TestPaying_Unfinished(t *testing.T) {
+	t.Parallel()
+	w := newTill(t)
+
+	t.Run("a child fails after its payment", func(t *testing.T) {
+		for text, want := range map[string]string{payStep("order-below"): "false true", "/call tool.echo {}": "true <nil>"} {
+			events := w.Journal(t, w.Ask(t, "agt_boss", clerkStep(text+"\n/error rate_limited")))
+			call := events[slices.Index(harness.Types(events), "tool.call.completed")]
+
+			if got := fmt.Sprint(call.At("error.retryable"), " ", call.At("error.details.acted")); got != want {
+				t.Errorf("got %s, want retryable and acted to be %s", call.Raw, want)
+			}
+		}
+	})
+
+	t.Run("a run is canceled while a worker may pay", func(t *testing.T) {
+		w.Want(t, 201, "PUT", "/v1/tools/tool.wire", `{"tool":{"kind":"worker","config":{"queue":"bank"}}}`)
+		w.Want(t, 201, "PUT", "/v1/agents/agt_wire", `{"agent":{"tool_ids":["tool.wire"]}}`)
+
+		for _, fetched := range []bool{true, false} {
+			runID := w.Ask(t, "agt_wire", "/call tool.wire {}")
+			waits := func() bool { return w.Want(t, 200, "GET", "/v1/runs/"+runID, nil).At("run.waiting") != nil }
+			if !harness.Poll(bound, 20*time.Millisecond, waits) {
+				t.Fatal("the run doesn't wait for its worker")
+			}
+			if fetched {
+				w.Want(t, 200, "POST", "/v1/tools:fetch", `{"fetch":{"worker_id":"wrk_bank","queue":"bank"}}`)
+			}
+
+			w.Want(t, 200, "POST", "/v1/runs/"+runID+":cancel", nil)
+			w.Journal(t, runID)
+			if retry := w.cli(t, "runs", "retry", runID); (retry.Code == 5) != fetched {
+				t.Errorf("got %+v, want a refusal: %t", retry, fetched)
+			}
+		}
+	})
+}
+
 // TestPaying_Rewound lets runs pay after their store was saved, and then continues from that store. The runs that
 // could pay again fail and can be resumed, and the others continue.
 func TestPaying_Rewound(t *testing.T) {
@@ -228,6 +267,36 @@ func TestPaying_Rewound(t *testing.T) {
 				t.Error("the run that needs an approval doesn't ask for it")
 			}
 		})
+	}
+}
+
+// TestPaying_HeldInBackup saves a customer's run that its seller hasn't accepted. The restored seller
+// wouldn't know whether it has executed the run since.
+func TestPaying_HeldInBackup(t *testing.T) {
+	t.Parallel()
+	w := newTill(t)
+	n := w.cluster.Nodes[0]
+
+	w.Agent = "agt_clerk"
+	customer := w.Customer(t, "tnt_buyer")
+	w.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+w.ID,
+		`{"tenant_update":{"quotas":{"runs":{"run_create_qps":0.02,"run_create_burst":1}}}}`)
+	w.ended(t, w.Ask(t, "agt_clerk", "/say the only run for now"))
+
+	runID := customer.Ask(t, "agt_clerk", payStep("order-held"))
+	refused := func() bool { return customer.Want(t, 200, "GET", "/v1/runs/"+runID, nil).At("run.placement.last_error") != nil }
+	if !harness.Poll(bound, 20*time.Millisecond, refused) {
+		t.Fatalf("got %s, want a run that the seller has refused", customer.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Body)
+	}
+
+	saved := filepath.Join(t.TempDir(), "saved")
+	agentos(t, append([]string{"backup", "--out", saved}, clustertest.AdminFlags(t, w.cluster, 0)...)...)
+	w.Key = customer.Key
+	w.restore(t, n, saved)
+
+	run := w.ended(t, runID)
+	if run.Str("run.error.details.reason") != "store_rewound" || len(w.payments("order-held")) > 0 {
+		t.Errorf("got %s and the payments %q, want an unknown outcome and none", run.Body, w.payments("order-held"))
 	}
 }
 

@@ -112,7 +112,8 @@ func TestDefinitions(t *testing.T) {
 		t.Error("the tenant's export lacks the candidate")
 	}
 
-	r.write("draft.yaml", "agent: "+definition("From a file.", `,"agent_id":"agt_new"`))
+	draft := definition("From a file.", `,"agent_id":"agt_new"`)
+	r.write("draft.yaml", "agent: "+strings.Replace(draft, `,"tool.stock"`, "", 1))
 	r.run(0, "runs create --definition draft.yaml --text Go. --watch", "From a file.[echo]")
 	r.Want(t, 404, "GET", "/v1/agents/agt_new", nil)
 	r.write("draft.yaml", "name: Draft\ntemperature: 7")

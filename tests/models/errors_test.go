@@ -91,12 +91,6 @@ func TestErrors_OneTenants(t *testing.T) {
 	}
 }
 
-// allow lets another tenant use the backend.
-func (b *backend) allow(t *testing.T, other *harness.Tenant) {
-	t.Helper()
-	other.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+other.ID, map[string]any{"tenant_update": map[string]any{"entitlements": map[string]any{"model_backends_allowed": []string{b.name}}}})
-}
-
 // TestErrors_OneModel checks that a limited model is spared for as long as the service asked, and that others of the same service aren't.
 //
 // Requirements: B3.

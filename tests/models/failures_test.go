@@ -73,7 +73,9 @@ func TestRefusal_SparesOtherModels(t *testing.T) {
 			s.post(t, chatAPI, "b", hello)
 		}
 		other := suite.Tenant(t, nil)
-		(&backend{name: s.name}).allow(t, other)
+		stored := s.Root.Want(t, 200, "GET", "/v1/admin/backends/"+s.name, nil)
+		s.Root.Want(t, 200, "PUT", "/v1/admin/backends/"+s.name,
+			harness.JSON(`{"backend":{"kind":%q,"url":%q},"tenants":[%q]}`, c.kind, stored.Str("backend.url"), other.ID))
 		other.Want(t, 200, "POST", chatAPI, harness.JSON(`{"model":"%s/a",%s}`, s.name, hello))
 	}
 }

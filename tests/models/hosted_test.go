@@ -169,6 +169,12 @@ func TestResponses_Refusal(t *testing.T) {
 		if got != "I can't. I can't." {
 			t.Errorf("%s: got %q from two calls through another node, want the refusal once from each", kind, got)
 		}
+
+		relayed := frames(relay.post(t, responsesAPI, "m", `"stream":true,`+helloInput))
+		content := relayed[len(relayed)-1].At("response.output.0.content")
+		if got, want := fmt.Sprint(content), "[map[refusal:I can't. type:refusal]]"; got != want {
+			t.Errorf("%s: got %s from a stream through another node, want %s", kind, got, want)
+		}
 	}
 }
 

@@ -80,6 +80,9 @@ func (Peer) Overdue(tx storage.Tx, st *state.State, eventID string, a service.Gr
 	if err := st.RenewRelay(tx); err != nil {
 		return err
 	}
+	if st.CancelMS != 0 && f.Lost {
+		return st.EndCanceledInDoubt(tx, eventID)
+	}
 	if st.CancelMS != 0 {
 		return st.EndCanceled(tx, eventID)
 	}

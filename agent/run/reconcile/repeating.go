@@ -19,8 +19,7 @@ const ReasonRewound = "store_rewound"
 // approval. The journals of a restored or recovered cluster may lack their latest steps, so such a run may
 // have made that call already. The cluster calls EndRepeating before it executes anything.
 func (rv *Reviewer) EndRepeating(ctx context.Context) error {
-	executesHere := func(st *state.State) bool { return !st.Remote.ToPeer() && st.ReplayOf == "" }
-	runs, err := rv.unfinished(ctx, executesHere)
+	runs, err := rv.unfinished(ctx, func(st *state.State) bool { return st.ReplayOf == "" })
 	if err != nil {
 		return err
 	}
@@ -42,6 +41,10 @@ func (rv *Reviewer) mayRepeat(r storage.Reader, k state.Keys) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	if st.Remote.ToPeer() {
+		return mayBeSentAgain(r, k)
+	}
+
 	rec, err := state.ReadRecord(r, k)
 	if err != nil {
 		return false, err
@@ -72,6 +75,16 @@ func (rv *Reviewer) mayRepeat(r storage.Reader, k state.Keys) (bool, error) {
 	return len(reached.Effects) > 0 && slices.ContainsFunc(calls, approved), err
 }
 
+// mayBeSentAgain reports whether a forwarded run could be executed a second time. Only a peer remembers
+// that it has had the run, and no other target knows that.
+func mayBeSentAgain(r storage.Reader, k state.Keys) (bool, error) {
+	f, err := state.ReadForwarding(r, k)
+	if err != nil || f.Phase == run.Accepted {
+		return false, err
+	}
+	return len(f.Targets) > 1 || f.Target().WithinCluster(), nil
+}
+
 // withDefinition gives a run's own definition, unless that is nil, the place of its agent's.
 type withDefinition struct {
 	*agent.Commands
@@ -89,8 +102,17 @@ func (d withDefinition) Agent(r storage.Reader, tenantID, agentID string) (*agen
 
 // endRepeating ends an unfinished run whatever its phase.
 func endRepeating(tx storage.Tx, st *state.State, eventID string) error {
+	if st.Remote.ToPeer() {
+		f, err := state.ReadForwarding(tx, st.Keys)
+		if err != nil {
+			return err
+		}
+		if err := releaseExecutor(tx, st, f, false); err != nil {
+			return err
+		}
+	}
 	if st.CancelMS != 0 {
-		return st.EndCanceled(tx, eventID)
+		return st.EndCanceledInDoubt(tx, eventID)
 	}
 
 	why := fault.New(fault.Unavailable,

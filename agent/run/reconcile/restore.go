@@ -133,15 +133,8 @@ func endRestored(tx storage.Tx, st *state.State, eventID string, a *restoration)
 		}
 		if a.Executor {
 			peer = f.Target().Organization
-			st.SettleAck()
-		} else if f.Phase != run.Held && f.Target().Settlement {
-			f.Ending = run.EndedByBuyer // the executor has no part in the restore
 		}
-		f.Attempt++
-		if err := st.SaveForwarding(tx, f); err != nil {
-			return err
-		}
-		if err := st.RenewRelay(tx); err != nil {
+		if err := releaseExecutor(tx, st, f, a.Executor); err != nil {
 			return err
 		}
 	}
@@ -159,10 +152,25 @@ func endRestored(tx storage.Tx, st *state.State, eventID string, a *restoration)
 		}
 	}
 	if st.CancelMS != 0 {
-		return st.EndCanceled(tx, eventID)
+		return st.EndCanceledInDoubt(tx, eventID)
 	}
 	why := fault.New(fault.Unavailable,
 		"The run's outcome is unknown, because this cluster or its peer %s was restored from a backup. The run may already "+
 			"have been executed and charged. Before you retry, check its receipt: agentos receipts get %s", peer, st.RunID)
 	return st.EndFailed(tx, eventID, why.With("service", "peer").With("peer", peer).With("reason", outbound.PeerRestored).Unknown())
+}
+
+// releaseExecutor prepares the end of a forwarded run. Its relay tells the executor, unless that is gone.
+func releaseExecutor(tx storage.Tx, st *state.State, f *run.Forwarding, gone bool) error {
+	if gone {
+		st.SettleAck()
+	} else if f.Phase != run.Held && f.Target().Settlement {
+		f.Ending = run.EndedByBuyer // the executor has no part in the restore
+	}
+
+	f.Attempt++
+	if err := st.SaveForwarding(tx, f); err != nil {
+		return err
+	}
+	return st.RenewRelay(tx)
 }

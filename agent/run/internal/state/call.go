@@ -375,6 +375,7 @@ func (c *CallRecord) completed() *payload.ToolCallCompleted {
 		for key, value := range c.cause {
 			p.Error = p.Error.With(key, value)
 		}
+		p.Error.Retryable = p.Error.Retryable && !p.Error.Acted()
 		unfetched := c.Needs == run.NeedsResult && c.WorkerID == "" && o.By == tenancy.NodePrincipal
 		if unfetched || c.Needs == run.NeedsRun && c.ChildRunID == "" { // or its child was never created
 			p.Error = p.Error.With(payload.DetailUndelivered, true)

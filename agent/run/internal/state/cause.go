@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -144,6 +145,9 @@ func (st *State) causeForParent(r storage.Reader, body []byte) (payload.Details,
 	details := payload.Details{}
 	if failure != nil && failure.Details["reason"] == payload.ReasonRedactedArgument {
 		details["reason"] = payload.ReasonRedactedArgument
+	}
+	if st.Effects == Acted {
+		details[fault.DetailActed] = true
 	}
 	if cause != "" {
 		details[payload.DetailCause] = cause

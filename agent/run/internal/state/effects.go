@@ -38,6 +38,21 @@ func (st *State) NoteEffect(tx storage.Tx, t event.Type, body []byte) error {
 	if st.Effects != NoEffects || !SaysActed(t, body) {
 		return nil
 	}
+	return st.markActed(tx)
+}
+
+// EndCanceledInDoubt is EndCanceled for a run whose journal may lack calls that were made. A canceled run
+// has no error that could say so, and therefore counts as one that has acted.
+func (st *State) EndCanceledInDoubt(tx storage.Tx, eventID string) error {
+	if st.Effects == NoEffects {
+		if err := st.markActed(tx); err != nil {
+			return err
+		}
+	}
+	return st.EndCanceled(tx, eventID)
+}
+
+func (st *State) markActed(tx storage.Tx) error {
 	st.Effects = Acted
 
 	for parentID := st.ParentID; parentID != ""; {

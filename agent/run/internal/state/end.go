@@ -72,8 +72,20 @@ func (st *State) appendFailedCall(tx storage.Tx, d event.Draft, stepEndID string
 	return st.Append(tx, &stepEnd)
 }
 
-// EndCanceled ends the run with run.canceled.
+// EndCanceled ends the run with run.canceled. If that leaves a tool call in doubt, the run counts as one
+// that has acted.
 func (st *State) EndCanceled(tx storage.Tx, eventID string) error {
+	if st.Effects == NoEffects {
+		doubt, err := st.hasCallInDoubt(tx)
+		if err != nil && !Unreadable(err) {
+			return err
+		}
+
+		if doubt || err != nil { // damaged records rule nothing out
+			return st.EndCanceledInDoubt(tx, eventID)
+		}
+	}
+
 	return st.end(tx, &event.Draft{ID: eventID, Type: event.RunCanceled, Payload: event.Canceled(st.CancelBy)})
 }
 
