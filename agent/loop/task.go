@@ -34,7 +34,8 @@ func (p *Plan) omitBlocked(policy tenancy.PolicyContext, oversharing func(*agent
 		err := tool.CheckPolicy(&t, policy)
 		if oversharing(&t) {
 			err = fault.New(fault.Forbidden,
-				"Cannot call the tool: it uses memory shared with other runs, which the agent's offer does not allow.")
+				"Cannot call the tool: it uses memory shared with other runs, which the agent's offer or grant does not allow. "+
+					"To remember for a peer, the agent needs memory_owner: partner.")
 		}
 		if err == nil {
 			return false

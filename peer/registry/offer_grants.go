@@ -159,7 +159,7 @@ func protectOffers(r storage.Reader, c *PeeringChange) ([]Grant, error) {
 func errGivesAway(p *Peering, g *Grant, o *Offer) *fault.Error {
 	return fault.New(fault.Conflict,
 		"Cannot save the grant: tenant %s could run agent %s for free, bypassing the terms of your offer to %s. Remove "+
-			"the agent from the grant, and offer it instead: 'agentos offers put %s --tenant %s --to %s/%s'.",
+			"the agent from the grant, and offer it instead: 'agentos offers put %s --tenant %s --to %s/%s --per-run PRICE'.",
 		g.TenantID, o.AgentID, o.Organization, o.AgentID, o.TenantID, p.ID, g.TenantID)
 }
 

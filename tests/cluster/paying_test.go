@@ -185,8 +185,9 @@ func TestPaying_Unfinished(t *testing.T) {
 		for text, want := range map[string]string{payStep("order-below"): "false true", "/call tool.echo {}": "true <nil>"} {
 			events := w.Journal(t, w.Ask(t, "agt_boss", clerkStep(text+"\n/error rate_limited")))
 			call := events[slices.Index(harness.Types(events), "tool.call.completed")]
+			failure := call.Payload["error"]
 
-			if got := fmt.Sprint(call.At("error.retryable"), " ", call.At("error.details.acted")); got != want {
+			if got := fmt.Sprint(harness.At(failure, "retryable"), " ", harness.At(failure, "details.acted")); got != want {
 				t.Errorf("got %s, want retryable and acted to be %s", call.Raw, want)
 			}
 		}
@@ -284,7 +285,7 @@ func TestPaying_HeldInBackup(t *testing.T) {
 	w.ended(t, w.Ask(t, "agt_clerk", "/say the only run for now"))
 
 	runID := customer.Ask(t, "agt_clerk", payStep("order-held"))
-	refused := func() bool { return customer.Want(t, 200, "GET", "/v1/runs/"+runID, nil).At("run.placement.last_error") != nil }
+	refused := func() bool { return customer.Want(t, 200, "GET", "/v1/runs/"+runID, nil).At("run.placement.last_refusal") != nil }
 	if !harness.Poll(bound, 20*time.Millisecond, refused) {
 		t.Fatalf("got %s, want a run that the seller has refused", customer.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Body)
 	}

@@ -1,6 +1,7 @@
 package released_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -49,7 +50,8 @@ func (w *fixtureWriter) namedAndRetriedRun() {
 }
 
 func serveSealed(w http.ResponseWriter, req *http.Request) {
-	fmt.Fprintf(w, `"authorized: %t"`, req.Header.Get("X-Key") == sealedHeader)
+	key := cmp.Or(req.Header.Get("X-Key"), req.URL.Query().Get("api_key"))
+	fmt.Fprintf(w, `"authorized: %t"`, key == sealedHeader)
 }
 
 // checkSealedTool checks that the stored header still reaches the tool's server.

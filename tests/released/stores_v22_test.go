@@ -11,12 +11,13 @@ import (
 const notesTools = `"tool_ids":["tool.kv.put","tool.kv.get"]`
 
 // version22 adds a user's memory at an agent that names no owner, an agent that shares its memory, options that
-// are turned off, and a run that has acted.
+// are turned off, a tool with a key in its URL, and a run that has acted.
 func (w *fixtureWriter) version22() {
-	w.put(w.tenant, "/v1/agents/agt_private", `{"agent":{`+notesTools+`}}`)
+	w.put(w.tenant, "/v1/agents/agt_diary", `{"agent":{`+notesTools+`}}`)
 	w.put(w.tenant, "/v1/agents/agt_sharing", `{"agent":{"memory_owner":"tenant",`+notesTools+`}}`)
-	for _, agentID := range []string{"agt_private", "agt_sharing"} {
-		w.finish(w.tenant.Ask(w.t, agentID, `/call tool.kv.put {"key":"diary","value":"Ann's entry"}`, asUser("ann")))
+	for _, agentID := range []string{"agt_diary", "agt_sharing"} {
+		text := fmt.Sprintf(`/call tool.kv.put {"key":%q,"value":"Ann's entry"}`, agentID)
+		w.finish(w.tenant.Ask(w.t, agentID, text, asUser("ann")))
 	}
 
 	w.put(w.tenant, "/v1/tools/tool.trusted", `{"tool":{"kind":"a2a","config":{"url":"http://`+fixtureServer+`",
@@ -26,7 +27,10 @@ func (w *fixtureWriter) version22() {
 		"organization":"initech","partner_tenant_id":"tnt_demo","terms":{"per_run_usd":0.5},"fixed_schema":false,
 		"budget":{"max_cost_usd":100,"window":"month","lower_cap":false}}}`)
 
-	w.Acted = w.finish(w.tenant.Ask(w.t, "agt_sealed", "/call tool.sealed {}"))
+	w.put(w.tenant, "/v1/tools/tool.keyed", `{"tool":{"kind":"http",
+		"config":{"url":"http://`+fixtureServer+`/sealed?api_key=`+sealedHeader+`"}}}`)
+	w.put(w.tenant, "/v1/agents/agt_keyed", `{"agent":{"tool_ids":["tool.keyed"]}}`)
+	w.Acted = w.finish(w.tenant.Ask(w.t, "agt_keyed", "/call tool.keyed {}"))
 }
 
 func asUser(userID string) string { return fmt.Sprintf(`"context":{"user_id":%q}`, userID) }
@@ -38,11 +42,11 @@ func checkUsersMemory(t *testing.T, tenant *harness.Client) {
 		agentID, userID string
 		reads           bool
 	}{
-		{"agt_private", "ann", true},
-		{"agt_private", "bob", false},
+		{"agt_diary", "ann", true},
+		{"agt_diary", "bob", false},
 		{"agt_sharing", "bob", true},
 	} {
-		runID := tenant.Ask(t, c.agentID, `/call tool.kv.get {"key":"diary"}`, asUser(c.userID))
+		runID := tenant.Ask(t, c.agentID, fmt.Sprintf(`/call tool.kv.get {"key":%q}`, c.agentID), asUser(c.userID))
 		got := strings.Join(journal(t, tenant, runID), "\n")
 
 		if strings.Contains(got, "Ann's entry") != c.reads {
@@ -51,8 +55,16 @@ func checkUsersMemory(t *testing.T, tenant *harness.Client) {
 	}
 }
 
-// checkActedRun checks that a retry of the run still needs a confirmation.
+// checkActedRun checks that the run still counts as one that has acted, and that the key in its tool's URL
+// still reaches the tool's server.
 func checkActedRun(t *testing.T, tenant *harness.Client, runID string) {
 	t.Helper()
-	tenant.Want(t, 409, "POST", "/v1/agents/agt_sealed/runs?retry_of="+runID, harness.Body("/say again", nil))
+	if run := tenant.Want(t, 200, "GET", "/v1/runs/"+runID, nil); run.At("run.acted") != true {
+		t.Errorf("got %s, want a run that has acted", run.Body)
+	}
+
+	got := strings.Join(journal(t, tenant, tenant.Ask(t, "agt_keyed", "/call tool.keyed {}")), "\n")
+	if want := "authorized: true"; !strings.Contains(got, want) {
+		t.Errorf("got the journal %s, want %s in it", got, want)
+	}
 }
