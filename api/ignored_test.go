@@ -116,7 +116,10 @@ func TestAgents_Warnings(t *testing.T) {
 			}
 		}
 		w.want(200, request{method: "PUT", path: "/v1/agents/agt_w", key: admin, body: `{"agent":{"tool_ids":["tool.echo","tool.gone"]}}`})
-		run := w.want(201, request{method: "POST", path: "/v1/agents/agt_w/runs", key: user, body: `{"input":{"text":"/say x"}}`})
+		run := w.want(201, request{
+			method: "POST", path: "/v1/agents/agt_w/runs", key: user,
+			body: `{"input":{"text":"/say x"},"tooling":{"tool_denymap":["tool.gone"]}}`,
+		}) // otherwise the run would fail
 		runID, _ := run.body["run"].(map[string]any)["run_id"].(string)
 		var started []string
 		for s := w.follow(client, user, "/v1/runs/"+runID+"/events"); ; {

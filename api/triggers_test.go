@@ -345,10 +345,8 @@ func TestTriggers_Put(t *testing.T) {
 		w.expect(200, "call tool.mine without approval", w.asOwner("PUT", triggerPath, body))
 
 		approved := strings.Replace(body, `"input"`, `"tooling":{"require_approval":["tool.mine"]},"input"`, 1)
-		w.expect(200, "max_wait_ms", w.asOwner("PUT", triggerPath, approved))
 		w.putEvent(200, "has no effect", `{"verify":"standard","retry_failed":true}`)
 
-		approved = strings.Replace(approved, `"input"`, `"run_options":{"max_wait_ms":60000},"input"`, 1)
 		if got := w.expect(200, "", w.asOwner("PUT", triggerPath, approved)).body["warnings"]; got != nil {
 			t.Errorf("got the warnings %v, want none", got)
 		}

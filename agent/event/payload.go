@@ -1,6 +1,7 @@
 package event
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -183,6 +184,21 @@ func Canceled(by string) json.RawMessage {
 // Failed returns the payload of run.failed, with the parts of err that tenants may see.
 func Failed(err *fault.Error) json.RawMessage {
 	return encoded(payload.RunFailed{Status: "failed", Error: payload.ErrorOf(err)})
+}
+
+// FailedAfterEffect returns a payload of run.failed with its error changed to that of a run that has acted.
+// Its other members stay as they are.
+func FailedAfterEffect(body json.RawMessage) (json.RawMessage, error) {
+	var members struct {
+		Error json.RawMessage `json:"error"`
+	}
+	var failure payload.Error
+	if json.Unmarshal(body, &members) != nil || json.Unmarshal(members.Error, &failure) != nil {
+		return nil, fault.Invalid("events", "The payload of the run.failed event is malformed.")
+	}
+
+	marked, err := payload.Encode(failure.AfterEffect())
+	return bytes.Replace(body, members.Error, marked, 1), err
 }
 
 // encoded encodes a payload that has no json.RawMessage, and so can't fail.

@@ -164,7 +164,7 @@ func TestImpact_TenantRetention(t *testing.T) {
 	addKeeper := func(customerID string) {
 		t.Helper()
 		result(0, s.send(t, "POST", "/v1/federation/offers",
-			`{"offer":{"agent_id":"agt_sold","customer_id":%q,"terms":{},"follow_retention":false}}`, customerID))(t)
+			`{"offer":{"agent_id":"agt_sold","customer_id":%q,"terms":{"per_run_usd":0},"follow_retention":false}}`, customerID))(t)
 	}
 
 	addKeeper("tnt_c1")

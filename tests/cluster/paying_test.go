@@ -263,7 +263,9 @@ func TestPaying_Rewound(t *testing.T) {
 			if run := w.ended(t, reading); run.Str("run.status") != "completed" {
 				t.Errorf("got %s, want the run that only reads to complete", run.Body)
 			}
-			asks := func() bool { return w.Want(t, 200, "GET", "/v1/calls?needs=approval&run_id="+guarded, nil).At("calls.0") != nil }
+			asks := func() bool {
+				return w.Want(t, 200, "GET", "/v1/calls?needs=approval&run_id="+guarded, nil).At("calls.0") != nil
+			}
 			if !harness.Poll(bound, 50*time.Millisecond, asks) {
 				t.Error("the run that needs an approval doesn't ask for it")
 			}
@@ -285,7 +287,9 @@ func TestPaying_HeldInBackup(t *testing.T) {
 	w.ended(t, w.Ask(t, "agt_clerk", "/say the only run for now"))
 
 	runID := customer.Ask(t, "agt_clerk", payStep("order-held"))
-	refused := func() bool { return customer.Want(t, 200, "GET", "/v1/runs/"+runID, nil).At("run.placement.last_refusal") != nil }
+	refused := func() bool {
+		return customer.Want(t, 200, "GET", "/v1/runs/"+runID, nil).At("run.placement.last_refusal") != nil
+	}
 	if !harness.Poll(bound, 20*time.Millisecond, refused) {
 		t.Fatalf("got %s, want a run that the seller has refused", customer.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Body)
 	}

@@ -140,15 +140,15 @@ func (s *storefront) oneCommand(t *testing.T) {
 func (s *storefront) badInput(t *testing.T) {
 	c, department := s.seller.Customer(t, "tnt_bad"), harness.NewSeller(t, s.root, nil)
 	for members, status := range map[string]int{
-		`"customer_id":"` + s.seller.ID + `"`:                               400,
-		`"organization":"acme"`:                                             400,
-		`"organization":"acme","partner_tenant_id":"tnt_none"`:              404,
-		`"organization":"acme","customer_id":"tnt_none"`:                    400,
-		`"customer_id":"a/b"`:                                               400,
-		`"customer_id":"platform"`:                                          400,
-		`"customer_id":"` + strings.Repeat("x", 101) + `"`:                  400,
-		`"customer_id":"` + department.ID + `"`:                             409,
-		`"customer_id":"tnt_none","terms":{},"from":"2999-01-01T00:00:00Z"`: 400,
+		`"customer_id":"` + s.seller.ID + `"`:                                              400,
+		`"organization":"acme"`:                                                            400,
+		`"organization":"acme","partner_tenant_id":"tnt_none"`:                             404,
+		`"organization":"acme","customer_id":"tnt_none"`:                                   400,
+		`"customer_id":"a/b"`:                                                              400,
+		`"customer_id":"platform"`:                                                         400,
+		`"customer_id":"` + strings.Repeat("x", 101) + `"`:                                 400,
+		`"customer_id":"` + department.ID + `"`:                                            409,
+		`"customer_id":"tnt_none","terms":{"per_run_usd":0},"from":"2999-01-01T00:00:00Z"`: 400,
 	} {
 		s.root.Want(t, status, "POST", localOffers, harness.JSON(`{"offer":{"tenant_id":%q,"agent_id":"agt_legal",%s}}`, s.seller.ID, members))
 	}

@@ -31,7 +31,7 @@ func (w *fixtureWriter) version19() {
 	w.erasedCustomer(seller)
 
 	withdrawn := w.send(w.admin, "POST", "/v1/federation/offers",
-		`{"offer":{"tenant_id":"tnt_fixture","agent_id":"agt_private","customer_id":"tnt_former","terms":{}}}`)
+		`{"offer":{"tenant_id":"tnt_fixture","agent_id":"agt_private","customer_id":"tnt_former","terms":{"per_run_usd":0}}}`)
 	w.send(w.admin, "DELETE", "/v1/federation/offers/"+withdrawn.Str("offer.offer_id"), nil)
 
 	w.approvalRule()

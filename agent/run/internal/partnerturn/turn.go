@@ -64,7 +64,9 @@ func Continue(tx storage.Tx, k state.Keys, from *run.Origin, earlier []string, i
 		if turn == nil {
 			continue
 		}
-		if next.Earlier = append(next.Earlier, runID); next.ToolContexts == nil {
+
+		next.Earlier = append(next.Earlier, runID)
+		if next.ToolContexts == nil {
 			next.ToolContexts = turn.ToolContexts
 		}
 	}

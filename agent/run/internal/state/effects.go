@@ -1,13 +1,9 @@
 package state
 
 import (
-	"bytes"
-	"encoding/json"
 	"slices"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -80,19 +76,10 @@ func (st *State) withEffects(d *event.Draft) (*event.Draft, error) {
 	final := *d
 
 	if d.Type == event.RunFailed {
-		raw := JSONMember(d.Payload, "error")
-
-		var failure payload.Error
-		err := json.Unmarshal(raw, &failure)
-		if err != nil {
-			return nil, fault.Invalid("events", "The payload of the run.failed event is malformed.").Because(err)
-		}
-
-		marked, err := payload.Encode(failure.AfterEffect())
-		if err != nil {
+		var err error
+		if final.Payload, err = event.FailedAfterEffect(d.Payload); err != nil {
 			return nil, err
 		}
-		final.Payload = bytes.Replace(d.Payload, raw, marked, 1)
 	}
 
 	if st.Remote.FromPeer() {
