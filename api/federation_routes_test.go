@@ -60,7 +60,10 @@ func TestRoutes(t *testing.T) {
 	delete(route, "updated_at")
 	want := map[string]any{
 		"route_id": "rte_new", "tenant_id": "tnt_a", "match": map[string]any{"agent_id": "agt_far", "labels": map[string]any{"team": "red"}},
-		"targets":       []any{map[string]any{"organization": "globex", "weight": 3.0, "max_data_classification": "internal"}, map[string]any{"local": true, "weight": 1.0}},
+		"targets": []any{
+			map[string]any{"organization": "globex", "weight": 3.0, "max_data_classification": "internal"},
+			map[string]any{"local": true, "weight": 1.0},
+		},
 		"lost_after_ms": 60000.0, "on_lost": "fail", "on_failure": "avoid", "sticky": "session",
 		"redact": "pol_default", "no_client_tools": true, "restore_values": true, "adopt_timeout": true,
 	}

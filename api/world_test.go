@@ -175,7 +175,8 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		},
 	})
 	gateway, err := model.New(model.Options{
-		Providers: []model.Provider{builtin.New()}, Connected: w.backends.Connected, Policy: policy.New(policy.Options{Lookup: w.sets.Lookup, Key: w.sets.Key}), Routes: route.New(route.Options{}),
+		Providers: []model.Provider{builtin.New()}, Connected: w.backends.Connected,
+		Policy: policy.New(policy.Options{Lookup: w.sets.Lookup, Key: w.sets.Key}), Routes: route.New(route.Options{}),
 		Meter: tariff, Budget: model.NewLedger(w.store, modelCommands), NodeID: "stk_a", Files: w.files,
 	})
 	w.must(err)
@@ -296,7 +297,9 @@ func (w *world) furnish() {
 	w.must(err)
 	_, _, _, err = w.sets.Put(w.t.Context(), by, policy.Ruleset{ID: "pol_a"})
 	w.must(err)
-	_, _, _, err = w.routes.Put(w.t.Context(), by, placement.Definition{Route: placement.Route{ID: "rte_a", Match: placement.Match{AgentID: "agt_far"}, Targets: []placement.Target{{Organization: "globex"}}}})
+	_, _, _, err = w.routes.Put(w.t.Context(), by, placement.Definition{Route: placement.Route{
+		ID: "rte_a", Match: placement.Match{AgentID: "agt_far"}, Targets: []placement.Target{{Organization: "globex"}},
+	}})
 	w.must(err)
 	_, _, _, err = w.peerings.Invite(w.t.Context(), by, pairing.InvitationRequest{PeeringID: "prg_a"})
 	w.must(err)

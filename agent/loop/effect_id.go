@@ -24,7 +24,8 @@ func effectOf(toolID string, input json.RawMessage) string {
 }
 
 // effectID returns the id under which a tool call has its effect. It is the call's own, unless the model makes a call again that has failed
-// with a retryable error or an unknown outcome. That call may have had its effect all the same, and its tool recognises the repetition by the id.
+// with a retryable error or an unknown outcome. That call may have had its effect all the same,
+// and its tool recognises the repetition by the id.
 func (s *State) effectID(callID, toolID string, input json.RawMessage) string {
 	if c := s.call(callID); c != nil && c.reopened {
 		return c.effectID

@@ -156,7 +156,8 @@ func (w *worker) checkToolsExist(a *agent.Agent, defined []agent.Tool, entitled 
 		return nil
 	}
 	return fault.New(fault.NotFound, "There is no tool %s; add the tool, or remove it from the agent's tool_ids. "+
-		"A server has no tools until its first login, or until its worker has started.", fault.Enumerate(missing)).With("reason", unknownTool)
+		"A server has no tools until its first login, or until its worker has started.", fault.Enumerate(missing)).
+		With("reason", unknownTool)
 }
 
 // overshares reports whether a's calls of t would give a partner's run memory that it may not share.

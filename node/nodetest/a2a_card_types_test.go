@@ -38,7 +38,8 @@ func TestA2AClient_CardListsAcceptedTypes(t *testing.T) {
 		result(m.seller.PutAgent(ctx, agentID, definition))(t)
 		m.sellKnown(t, client.NewOffer{AgentID: agentID})
 
-		_, access, err := m.seller.AddCustomerOffer(ctx, client.NewOffer{AgentID: agentID, CustomerID: "tnt_" + name, Terms: &client.Terms{}})
+		_, access, err := m.seller.AddCustomerOffer(ctx,
+			client.NewOffer{AgentID: agentID, CustomerID: "tnt_" + name, Terms: &client.Terms{}})
 		result(0, err)(t)
 
 		for reader, at := range map[string]rawClient{

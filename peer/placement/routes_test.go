@@ -107,7 +107,9 @@ func TestRoutes(t *testing.T) {
 	if put.TenantID != "tnt_demo" || put.OnLost != "fail" || *put.Targets[0].Weight != 1 || put.CreatedAt.IsZero() || put.Match.RequiredCapabilities[0] != "tool_hosting" {
 		t.Errorf("defaults: %+v", put)
 	}
-	again, created, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Definition{Route: placement.Route{ID: "rte_1", Targets: to("initech"), LostAfterMS: 5000}})
+	again, created, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Definition{
+		Route: placement.Route{ID: "rte_1", Targets: to("initech"), LostAfterMS: 5000},
+	})
 	if err != nil || created || !again.CreatedAt.Equal(put.CreatedAt) || again.Match.AgentID != "" {
 		t.Errorf("replaced: %+v, created %v, %v", again, created, err)
 	}
@@ -123,10 +125,12 @@ func TestRoutes(t *testing.T) {
 	if _, err := h.routes.Delete(t.Context(), by("tnt_other"), "rte_1"); !fault.Is(err, fault.NotFound) {
 		t.Errorf("deleted by another tenant: %v", err)
 	}
-	if _, _, _, err := h.routes.Put(t.Context(), by("tnt_other"), placement.Definition{Route: placement.Route{ID: "rte_2", TenantID: "tnt_demo", Targets: to("globex")}}); !fault.Is(err, fault.Forbidden) {
+	foreign := placement.Definition{Route: placement.Route{ID: "rte_2", TenantID: "tnt_demo", Targets: to("globex")}}
+	if _, _, _, err := h.routes.Put(t.Context(), by("tnt_other"), foreign); !fault.Is(err, fault.Forbidden) {
 		t.Errorf("put for another tenant: %v", err)
 	}
-	if _, _, _, err := h.routes.Put(t.Context(), by("tnt_gone"), placement.Definition{Route: placement.Route{ID: "rte_2", Targets: to("globex")}}); !fault.Is(err, fault.NotFound) {
+	orphan := placement.Definition{Route: placement.Route{ID: "rte_2", Targets: to("globex")}}
+	if _, _, _, err := h.routes.Put(t.Context(), by("tnt_gone"), orphan); !fault.Is(err, fault.NotFound) {
 		t.Errorf("put for a tenant that isn't there: %v", err)
 	}
 	for range 2 {
@@ -212,7 +216,9 @@ func TestRoutes_List(t *testing.T) {
 	for i := range placement.MaxRoutes {
 		h.mustPut(t, "tnt_demo", placement.Route{ID: fmt.Sprintf("rte_%03d", i), Targets: to("globex")})
 	}
-	_, _, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Definition{Route: placement.Route{ID: "rte_more", Targets: to("globex")}})
+	_, _, _, err := h.routes.Put(t.Context(), by("tnt_demo"), placement.Definition{
+		Route: placement.Route{ID: "rte_more", Targets: to("globex")},
+	})
 	if !fault.Is(err, fault.Conflict) {
 		t.Errorf("one route more than may be: %v", err)
 	}

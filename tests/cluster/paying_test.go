@@ -255,7 +255,8 @@ func TestPaying_Rewound(t *testing.T) {
 
 				rewound := run.Str("run.error.details.reason") == "store_rewound" && run.Str("run.error.details.outcome") == "unknown"
 				if !rewound || len(w.payments(order)) > 1 {
-					t.Errorf("%s: got %s and the payments %q, want an unknown outcome and no repetition", order, run.Body, w.payments(order))
+					t.Errorf("%s: got %s and the payments %q, want an unknown outcome and no repetition",
+						order, run.Body, w.payments(order))
 				}
 				w.Want(t, 201, "POST", "/v1/runs/"+runID+":resume", nil)
 			}

@@ -119,7 +119,8 @@ func TestCustomers_Many(t *testing.T) {
 	buys(t, last, "hi", "echo: hi")
 	if count == limit {
 		a := s.root.Want(t, 409, "POST", localOffers,
-			harness.JSON(`{"offer":{"tenant_id":%q,"agent_id":"agt_legal","customer_id":"tnt_more","terms":{"per_run_usd":0}}}`, s.seller.ID))
+			harness.JSON(`{"offer":{"tenant_id":%q,"agent_id":"agt_legal","customer_id":"tnt_more","terms":{"per_run_usd":0}}}`,
+				s.seller.ID))
 		wantTexts(t, string(a.Body), "must have at most 2000 customers")
 		s.sell(t, 0, "--to-customer", last.ID, "--per-run", "0.2")
 	}

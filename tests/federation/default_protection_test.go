@@ -162,7 +162,8 @@ func toolEntrances() map[string]entrance {
 		"tool by console": byConsole("/console/tools/new?kind=agent", `name="text"`,
 			url.Values{"id": {farTool}, "editor": {"json"}, "text": {"{" + farToolBody + "}"}, "do": {"save"}}),
 
-		"tool with a route": inTurn(byCommand("routes put rte_far --agent agt_far --to globex"), byCommand("tools add far --agent agt_far")),
+		"tool with a route": inTurn(byCommand("routes put rte_far --agent agt_far --to globex"),
+			byCommand("tools add far --agent agt_far")),
 	}
 }
 
@@ -304,7 +305,9 @@ func TestDefaultProtection_Lifted(t *testing.T) {
 	}
 	w.command(t, "export "+filepath.Join(dir, "export"))
 
-	for _, restore := range []string{"routes put rte_globex_agt_far --file " + saved, "apply --file " + filepath.Join(dir, "export", "routes")} {
+	for _, restore := range []string{
+		"routes put rte_globex_agt_far --file " + saved, "apply --file " + filepath.Join(dir, "export", "routes"),
+	} {
 		w.command(t, "routes delete rte_globex_agt_far")
 		w.command(t, restore)
 		wantLifted(restore)

@@ -44,7 +44,9 @@ func TestDefaultProtection_StoredRoutes(t *testing.T) {
 	node.Launch(t)
 	node.AwaitReady(t)
 	w.buyer.Close()
-	harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(w.command(t, "routes explain --agent agt_far"), "stk_globex_1") })
+	harness.Poll(bound, 50*time.Millisecond, func() bool {
+		return strings.Contains(w.command(t, "routes explain --agent agt_far"), "stk_globex_1")
+	})
 
 	w.wantWeakRoutes(t, "rte_any_class rte_far rte_tools")
 	mentions(t, w.apply(t, `{"route":{"route_id":"rte_far",`+farRoute+`}}`), "1 unchanged")

@@ -65,7 +65,8 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 	globex.agentos(0, "keys", "create", "--tenant", "tnt_partner", "--principal", "usr_bob", "--type", "user", "--role", "tenant_admin", "--out", partner)
 	globex.as(partner, 0, "agents", "put", summarizer, "--file", "summarizer.json")
 	acme.agentos(0, "peerings", "exports", id, "--tenant", "tnt_demo", "--agents", "agt_sample_echo_v1")
-	globex.agentos(0, "peerings", "exports", id, "--tenant", "tnt_sales=tnt_partner", "--agents", summarizer, "--max-runs", "5", "--max-class", "internal",
+	globex.agentos(0, "peerings", "exports", id, "--tenant", "tnt_sales=tnt_partner", "--agents", summarizer,
+		"--max-runs", "5", "--max-class", "internal",
 		"--scopes", "runs:create,runs:read,runs:cancel,tools:invoke,agents:read")
 	acme.prints([]string{"tnt_partner"}, key, "peerings", "get", id)
 

@@ -31,7 +31,8 @@ func TestPrivacy(t *testing.T) {
 		next := *c
 		next.here, next.there = harness.NewTenant(t, c.here.Root, nil), harness.NewTenant(t, c.there.Root, nil)
 		next.lead(t, nil)
-		grants = append(grants, fmt.Sprintf(`{"tenant_id":%q,"local_tenant_id":%q,"agents":["*"],"journal":"full","scopes":["agents:read","%s"]}`,
+		grants = append(grants, fmt.Sprintf(
+			`{"tenant_id":%q,"local_tenant_id":%q,"agents":["*"],"journal":"full","scopes":["agents:read","%s"]}`,
 			next.here.ID, next.there.ID, strings.Join(scopes, `","`)))
 		return &next
 	}

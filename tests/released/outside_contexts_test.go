@@ -19,7 +19,8 @@ func TestReleased_OutsideContexts(t *testing.T) {
 	w.tenant.Want(t, 201, "PUT", "/v1/tools/tool.lamps", harness.JSON(
 		`{"tool":{"kind":"a2a","config":{"url":%q,"max_data_classification":"internal"}}}`, echo.Start(t)))
 	offer := w.tenant.Root.Want(t, 201, "POST", "/v1/federation/offers", harness.JSON(
-		`{"offer":{"tenant_id":%q,"tool_id":"tool.lamps","agent_id":"agt_lamps","customer_id":"tnt_buyer","terms":{"per_run_usd":0}}}`, w.tenant.ID))
+		`{"offer":{"tenant_id":%q,"tool_id":"tool.lamps","agent_id":"agt_lamps","customer_id":"tnt_buyer","terms":{"per_run_usd":0}}}`,
+		w.tenant.ID))
 
 	histories := map[string]string{} // a call that doesn't repeat its history begins the conversation anew
 	say := func(conversation, text, want string) {

@@ -180,7 +180,8 @@ func (w *fixtureWriter) version1() {
 	})
 	peering := "/v1/federation/peerings/" + invited.Str("peering.peering_id")
 	w.send(w.admin, "PUT", peering+"/exports",
-		`{"exports":[{"tenant_id":"tnt_demo","local_tenant_id":"tnt_fixture","agents":["agt_sample_echo_v1"],"scopes":["runs:create","runs:read"]}]}`)
+		`{"exports":[{"tenant_id":"tnt_demo","local_tenant_id":"tnt_fixture",
+		"agents":["agt_sample_echo_v1"],"scopes":["runs:create","runs:read"]}]}`)
 	peer.Stop(w.t)
 
 	w.expect(w.admin, tenant, tenant+"/keys", tenant+"/quotas", peering, "/v1/admin/tenants", "/v1/admin/audit?limit=500")

@@ -159,7 +159,8 @@ func (s *sale) transcript(t *testing.T) {
 // twoBuyers checks that a customer doesn't read what acme has told the agent, even in a conversation of the same name.
 func (s *sale) twoBuyers(t *testing.T) {
 	name := strings.ToLower(rand.Text())
-	offer := harness.JSON(`{"offer":{"tenant_id":"tnt_demo","agent_id":%q,"customer_id":"tnt_%s","terms":{"per_run_usd":0}}}`, soldAgent, name)
+	offer := harness.JSON(`{"offer":{"tenant_id":"tnt_demo","agent_id":%q,"customer_id":"tnt_%s","terms":{"per_run_usd":0}}}`,
+		soldAgent, name)
 	globex := s.Org(t, "globex")
 	operator := harness.NewClient(globex.Nodes[0].APIURL, globex.Key(t, "", "platform_admin"))
 	customer := s.seller.As(operator.Want(t, 201, "POST", "/v1/federation/offers", offer).Str("customer.secret"))

@@ -108,7 +108,8 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 	f.StringVar(&keyFile, "key-file", "", "file that holds the key of the model server; it is sent to the node and encrypted there; - reads standard input")
 	f.StringVar(&onNodes, "node-key-file", "", "instead of --key-file: absolute path of a file with the key, which every node reads")
 	f.StringVar(&b.Region, "region", "", "region of the model provider, if it has regions")
-	f.BoolVar(&exclusive, "exclusive", false, "only the backend's tenants can use it, as in a new one with --tenant; --exclusive=false shares it")
+	f.BoolVar(&exclusive, "exclusive", false,
+		"only the backend's tenants can use it, as in a new one with --tenant; --exclusive=false shares it")
 	credentials.define(cmd)
 	cli.FileFlag(cmd, &file, "JSON or YAML file with fields of the backend, such as model_settings")
 	return cmd

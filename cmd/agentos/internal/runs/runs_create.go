@@ -101,7 +101,8 @@ func (f *runFlags) addOptions(cmd *cobra.Command) {
 	flags.StringVar(&f.key, "idempotency-key", "", "requests with the same key create one run")
 	flags.StringVar(&f.priority, "priority", "", "low, normal or high")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long the run may take")
-	flags.Var(&f.maxWait, "max-wait", "how much longer it may take while it waits, at most 720h; by default 24h for people, unless --timeout is set")
+	flags.Var(&f.maxWait, "max-wait",
+		"how much longer it may take while it waits, at most 720h; by default 24h for people, unless --timeout is set")
 	flags.IntVar(&f.maxSteps, "max-steps", 0, "how many steps it may take")
 	f.limits.add(flags)
 }
