@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,7 +58,8 @@ func (f *FloorRaiser) Try(ctx context.Context) *fault.Error {
 		return waitsFor("Store version %d is about to be upgraded without %s.", inUse, listOf(recentlySilent))
 	}
 
-	return f.raise(ctx, inUse, len(outdated) == 0)
+	atFloor := func(m registry.Member) bool { return m.State != registry.Removed && m.StoreVersion == feature.Floor }
+	return f.raise(ctx, inUse, len(outdated) == 0 && slices.ContainsFunc(members, atFloor))
 }
 
 // announceAndRead records this node's store version, and reads the cluster's current state.
@@ -104,14 +106,15 @@ func (f *FloorRaiser) probe(ctx context.Context, members []registry.Member) (res
 
 // raise proposes the new version. Only the leader leaves members behind, because a follower may merely
 // be cut off from them. A follower uses the command that a leader of the previous release knows.
-func (f *FloorRaiser) raise(ctx context.Context, inUse int, allSupportFloor bool) *fault.Error {
+// That command raises the store to the members' lowest version, which must therefore be the floor.
+func (f *FloorRaiser) raise(ctx context.Context, inUse int, lowestIsFloor bool) *fault.Error {
 	o := f.m.o
 	status := o.Store.Status()
 
 	command := o.Commands.RaiseToFloor
 	if status.Role != storage.Leader {
 		leader := StackOf(status.Leader)
-		if !allSupportFloor || o.Members.Upgrade().Supported > feature.Floor {
+		if !lowestIsFloor {
 			return waitsFor("Store version %d is upgraded by the leader. If %s runs an earlier release, start it with this one.",
 				inUse, leader)
 		}

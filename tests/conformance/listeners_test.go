@@ -162,6 +162,13 @@ func TestAnswers_FederationListener(t *testing.T) {
 	stranger := w.listener(t, d.Node().FederationURL, nil, "http/1.1")
 	all := "runs:create runs:read runs:cancel events:read events:ingest"
 
+	peering := "/v1/federation/peerings/" + w.peering
+	exports := w.Root.Want(t, 200, "GET", peering, nil).At("peering.exports")
+	t.Cleanup(func() { w.Root.Want(t, 200, "PUT", peering+"/exports", object{"exports": exports}) })
+	w.Root.Want(t, 200, "PUT", peering+"/exports", object{"exports": []object{
+		{"tenant_id": "tnt_demo", "local_tenant_id": "tnt_demo", "scopes": strings.Fields(all + " agents:read tools:invoke")},
+	}})
+
 	for _, name := range []string{"GET /v1/peer/info", "GET /v1/federation/peer", "GET /v1/peer/capabilities", "GET /v1/federation/peer/capabilities"} {
 		tag := at.want(t, 200, name, request{}, "").Header.Get("ETag")
 		at.want(t, 304, name, request{headers: []string{"If-None-Match", tag}}, "")

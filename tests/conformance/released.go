@@ -94,8 +94,8 @@ func Breaks(t Tree, dir string) (found []string) {
 	}
 
 	changelog, err := t.Read("CHANGELOG.md")
-	if err != nil {
-		return append(found, err.Error())
+	if err != nil { // so nothing is announced
+		return found
 	}
 	return slices.DeleteFunc(found, func(change string) bool { return isAnnounced(string(changelog), change) })
 }

@@ -95,7 +95,7 @@ func TestClaim(t *testing.T) {
 
 	supplier.invites(t, repairer)
 	supplier.sells(t, "agt_parts", repairer, "--per-run", "0.04")
-	repairer.asTenant(t, "offers", "use", "supplier/agt_parts", "--as-tool", "tool.parts")
+	repairer.asTenant(t, "offers", "use", "supplier/agt_parts", "--as-tool", "tool.parts", "--files")
 	repairer.tenant.Want(t, 200, "PUT", "/v1/agents/agt_repairs", harness.JSON(repairs, `"tool.parts"`))
 
 	runID := fileClaim(t, insurer)

@@ -223,8 +223,8 @@ func (o *outsideTrade) exchangeFiles(t *testing.T) {
 
 func (o *outsideTrade) fail(t *testing.T) {
 	acme := o.buyers[0]
-	if a := o.ended(t, acme, acme.Ask(t, "agt_rpc", "fail"), 0.02); a.Str("run.error.code") != "invalid_request" ||
-		!strings.Contains(a.Str("run.error.message"), "No such currency") {
+	if a := o.ended(t, acme, acme.Ask(t, "agt_rpc", "fail"), 0); a.Str("run.error.code") != "dependency_unavailable" ||
+		strings.Contains(string(a.Body), "No such currency") {
 		t.Errorf("%s", a.Body)
 	}
 	if a := o.ended(t, acme, acme.Ask(t, "agt_rpc", "crash"), 0); a.Str("run.error.code") != "dependency_unavailable" ||

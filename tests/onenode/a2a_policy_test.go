@@ -30,7 +30,6 @@ func TestOutsideAgent_DenyRules(t *testing.T) {
 // While a canceled run waited for an outside agent, a tool worker could still fetch its calls.
 func TestOutsideAgent_CancelStopsOtherCallsAtOnce(t *testing.T) {
 	v := newTravel(t)
-	v.Want(t, 201, "PUT", "/v1/tools/tool.slow", harness.JSON(`{"tool":{"kind":"worker","config":{"queue":"jobs"}}}`))
 	runID := v.Ask(t, v.Agent, `/call tool.travel {"text":"ask"}`+"\n/and tool.slow {}", `"run_options":{"max_wait_ms":600000}`)
 	v.waits(runID, "answer") // only a parked run gets a question
 	if a := v.Do(t, "POST", "/v1/runs/"+runID+":cancel", harness.JSON("{}")); a.Str("run.status") != "canceled" {

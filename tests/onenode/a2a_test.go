@@ -27,6 +27,7 @@ func newTravel(t *testing.T, flags ...string) *travel {
 	v := &travel{Tenant: suite.Tenant(t, nil), t: t, remote: a2aserver.Start(t), dir: t.TempDir()}
 	v.write("key", v.Key)
 	v.write("auth", "\uFEFFAuthorization: Bearer "+travelSecret+"\r\n")
+	v.Want(t, 201, "PUT", "/v1/tools/tool.slow", `{"tool":{"kind":"worker","config":{"queue":"jobs"}}}`)
 	v.Want(t, 200, "PUT", "/v1/agents/"+v.Agent, harness.JSON(
 		`{"agent":{"tool_ids":["tool.travel","tool.slow"],"run_defaults":{"max_parallel_calls":4}}}`))
 	v.connect(0, flags...)
@@ -179,7 +180,7 @@ func TestOutsideAgent_Cancel(t *testing.T) {
 	cancel(v.Ask(t, "agt_travel", "stubborn"), "run", "false")
 
 	// Another call keeps the run at its worker.
-	v.Want(t, 201, "PUT", "/v1/tools/tool.slow", harness.JSON(`{"tool":{"kind":"http","config":{"url":"http://%s"}}}`, harness.Silent(t)))
+	v.Want(t, 200, "PUT", "/v1/tools/tool.slow", harness.JSON(`{"tool":{"kind":"http","config":{"url":"http://%s"}}}`, harness.Silent(t)))
 	cancel(v.Create(t, `/call tool.travel {"text":"work"}`+"\n/and tool.slow {}", nil), "run", "true")
 
 	late := v.Ask(t, "agt_travel", "work", `"run_options":{"timeout_ms":4000,"max_wait_ms":0}`)
@@ -243,7 +244,7 @@ func TestOutsideAgent_Cards(t *testing.T) {
 	v.contains(v.cli(1, "agents", "connect", v.Agent, "--a2a", v.remote.URL, "--max-class", "public"), "Agent "+v.Agent+" already exists")
 }
 
-// Buyers read a connected agent's description, so it must not list the card's skills. A repeated connect
+// Buyers read a connected agent's description, so it has only the card's name. A repeated connect
 // replaces the description that an earlier release has stored, but not one that somebody has written.
 func TestOutsideAgent_Description(t *testing.T) {
 	v := newTravel(t)
@@ -257,15 +258,17 @@ func TestOutsideAgent_Description(t *testing.T) {
 	describe := func(text string) {
 		v.Want(t, 200, "PUT", path, harness.JSON(`{"agent":{"only_tool":"tool.travel","description":%q}}`, text))
 	}
-	wantDescription("Plans trips.")
+	wantDescription("Travel")
 
-	describe("Plans trips. Skills: book: Books trips.")
-	v.connect(0)
-	wantDescription("Plans trips.")
+	for _, stored := range []string{"Plans trips. Skills: book: Books trips.", "Plans trips."} {
+		describe(stored)
+		v.connect(0)
+		wantDescription("Travel")
+	}
 
 	v.remote.SetCard(a2aserver.Card("Plans cruises.", v.remote.URL+"/rpc"))
 	v.connect(0)
-	wantDescription("Plans cruises.")
+	wantDescription("Travel")
 
 	v.connect(0, "--description", "Finds ships.")
 	wantDescription("Finds ships.")

@@ -80,7 +80,7 @@ func TestMemory_DefaultOwnerErased(t *testing.T) {
 	customer := seller.Customer(t, seller.ID+"_buyer", `"share_memory":true`)
 	answerTo(t, customer.Client, customer.Agent, `/call tool.kv.put {"key":"k","value":"private"}`, `"context":{"user_id":"ann"}`)
 
-	namespace := regexp.MustCompile(`kv\.user-\w+`).Find(seller.Want(t, 200, "GET", "/v1/audit?action=memory.put", nil).Body)
+	namespace := regexp.MustCompile(`kv\.user-\w+`).Find(seller.Want(t, 200, "GET", "/v1/admin/audit?action=memory.put", nil).Body)
 	hasUsers := func() bool {
 		return strings.Contains(string(seller.Want(t, 200, "GET", "/v1/memory/"+string(namespace), nil).Body), "private")
 	}

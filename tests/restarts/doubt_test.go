@@ -53,8 +53,9 @@ func TestOutage_PaymentInDoubt(t *testing.T) {
 	check := func(name string, j job, wantDoubt bool) {
 		run := acme.awaitEnd(t, j.runID)
 		doubt := run.Str("run.error.details.outcome") == "unknown"
+		wantRetryable := !wantDoubt && name != "a model call after payment"
 
-		if run.Str("run.error.code") != "timeout" || doubt != wantDoubt || run.At("run.error.retryable") != !wantDoubt {
+		if run.Str("run.error.code") != "timeout" || doubt != wantDoubt || run.At("run.error.retryable") != wantRetryable {
 			t.Errorf("%s: got %v, want a timeout that is in doubt: %t", name, run.At("run.error"), wantDoubt)
 		}
 	}

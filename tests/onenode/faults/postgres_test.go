@@ -111,7 +111,7 @@ func TestPostgres_refuses(t *testing.T) {
 	p := harness.StartPostgres(t)
 	p.Command(t, "createdb", "-h", "127.0.0.1", "-p", strconv.Itoa(p.Port), "-U", "agentos", "--encoding=LATIN1", "--template=template0", "latin")
 	p.Database = "latin"
-	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE="+p.URLFile(t))
+	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE="+p.URLFile(t), "AGENTOS_POSTGRES_CONTENT=true")
 	awaitCopy(t, d, p)
 	tn := harness.NewTenant(t, d.Admin(t), quotas())
 	tn.Complete(t, "/say 日本", nil)
