@@ -268,7 +268,7 @@ describe("agents as models", { concurrency: true }, () => {
     const parts = [];
     const stream = await client.chat.completions.create({ model: desk, messages: [user("/tokens 3")], stream: true });
     for await (const chunk of stream) parts.push(chunk.choices[0]?.delta.content);
-    assert.deepEqual(parts.filter(Boolean), ["w1 ", "w2 ", "w3"]);
+    assert.deepEqual(parts.filter(Boolean), ["w1", " w2", " w3"]);
     const { usage, run } = await ask(desk, [user('/call tool.pay {"order":10}\n/call tool.pay {"order":10}\n/say ok')]);
     assert.ok(usage.prompt_tokens > 0 && 3 * usage.prompt_tokens <= (await getRun(run)).usage.input_tokens);
   });

@@ -85,8 +85,8 @@ func startSale(t *testing.T, packages, file string) *sale {
 	m.sell(t)
 
 	offer := m.command(t, "offers get globex/"+soldAgent+" --org acme")
-	if !strings.Contains(offer, "Sells lamps.") || sellersSecrets.MatchString(offer) {
-		t.Errorf("got the offer\n%s\nwant the card's description without the agent's tools", offer)
+	if strings.Contains(offer, "Sells lamps.") || sellersSecrets.MatchString(offer) {
+		t.Errorf("got the offer\n%s\nwant neither the card's description nor the agent's tools", offer)
 	}
 	return &sale{market: m, agent: agent}
 }

@@ -120,7 +120,7 @@ func TestPostgres_refuses(t *testing.T) {
 	if !harness.Poll(time.Minute, 200*time.Millisecond, func() bool {
 		got = p.Query(t, "SELECT count(*) FROM agentos.runs WHERE tenant_id = '%s'", tn.ID) + " " +
 			p.Query(t, "SELECT count(*) || ' ' || min(sqlstate) FROM agentos.refused WHERE row_key LIKE '%s/%%'", tn.ID)
-		return got == "2 2 22P05" // the model's answer, and that of the run
+		return got == "2 3 22P05" // the events with the answers of the model and the run, and the run with its content
 	}) {
 		t.Errorf("runs, refused rows and why: %s", got)
 	}
