@@ -42,7 +42,8 @@ func drawBudget(d *draw, g *client.Grant) {
 	if g.Quotas == nil {
 		g.Quotas = new(client.GrantQuotas)
 	}
-	g.Quotas.Budget, g.Quotas.MaxRunCostUSD = new(client.GrantBudget(grantBudget)), oneOf(d, new(0.002), new(0.008))
+	g.Quotas.Budget = &client.GrantBudget{MaxCostUSD: grantBudget.MaxCostUSD, Window: grantBudget.Window}
+	g.Quotas.MaxRunCostUSD = oneOf(d, new(0.002), new(0.008))
 }
 
 // modelCalls has the usage of all model calls by the ids of their events, which copies of a journal share.
