@@ -39,6 +39,7 @@ type Agent struct {
 	// SummarizeContext makes runs summarise what no longer fits the model's context.
 	SummarizeContext bool `json:"summarize_context,omitempty"`
 	// RunRetentionMS is how long its runs are kept after they have ended, in milliseconds; nil means as long as the tenant's.
+	// A put keeps the stored period for nil, unless Explicit names the field.
 	RunRetentionMS *int64 `json:"run_retention_ms,omitempty"`
 	// A2A says who may use the agent by the Agent2Agent protocol: none (the default), tenant or public.
 	A2A string `json:"a2a,omitempty"`
@@ -53,6 +54,8 @@ type Agent struct {
 	HostedBy []Host `json:"hosted_by,omitempty"`
 	// OfferName is the seller's name for a hosted agent whose offer was accepted. Escape it for display.
 	OfferName string `json:"offer_name,omitempty"`
+	// Explicit names the fields whose zero value is sent. Reading an agent sets it.
+	Explicit AgentFields `json:"-"`
 }
 
 // Host identifies a node that hosts an agent and that runs can be routed to.
@@ -87,7 +90,7 @@ func (c *Client) RevertAgent(ctx context.Context, agentID string, revision int64
 	return change[Agent](ctx, c, http.MethodPost, "agent", "/v1/agents/{agent_id}:revert", map[string]any{"revert": map[string]any{"revision": revision}}, agentID)
 }
 
-// DeleteAgent removes an agent; its runs then follow the tenant's retention period.
+// DeleteAgent removes an agent; its runs keep their retention period.
 func (c *Client) DeleteAgent(ctx context.Context, agentID string) error {
 	return c.remove(ctx, "/v1/agents/{agent_id}", agentID)
 }

@@ -2,12 +2,134 @@ package client
 
 import (
 	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
-// A request omits a field that has its zero value, and the node then applies its default. Where that
-// default isn't zero, the type has a field Explicit, which names the fields that are sent regardless.
+// A request omits a field that has its zero value. The node then applies its default, or keeps the stored
+// value of a protection. Where that differs from zero, the type has a field Explicit, which names the fields
+// that are sent regardless. Reading an object sets Explicit, so a put of a changed object means what it says.
+
+// See also RouteFields, QuotaFields and OfferFields. A backup target lifts its limits with a KeepLast of 0.
+
+// AgentFields selects among the fields of an Agent with the same names.
+type AgentFields struct{ RunRetentionMS bool }
+
+// BudgetFields selects among the fields of a BudgetRule or a GrantBudget with the same names.
+type BudgetFields struct{ LowerCap bool }
+
+// GrantQuotaFields selects among the fields of GrantQuotas with the same names.
+type GrantQuotaFields struct{ MaxConcurrentRuns, Budget, MaxRunCostUSD bool }
+
+// RunOptionFields selects among the fields of RunOptions with the same names.
+type RunOptionFields struct{ MaxWaitMS bool }
+
+// These types lack the methods that encode and decode them.
+type (
+	plainAgent       Agent
+	plainBudgetRule  BudgetRule
+	plainGrantBudget GrantBudget
+	plainGrantQuotas GrantQuotas
+	plainRunOptions  RunOptions
+)
+
+// MarshalJSON implements json.Marshaler.
+func (a Agent) MarshalJSON() ([]byte, error) { return encodeExplicit(plainAgent(a)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (a *Agent) UnmarshalJSON(text []byte) error { return decodeExplicit(text, (*plainAgent)(a)) }
+
+// MarshalJSON implements json.Marshaler.
+func (b BudgetRule) MarshalJSON() ([]byte, error) { return encodeExplicit(plainBudgetRule(b)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (b *BudgetRule) UnmarshalJSON(text []byte) error {
+	return decodeExplicit(text, (*plainBudgetRule)(b))
+}
+
+// MarshalJSON implements json.Marshaler.
+func (b GrantBudget) MarshalJSON() ([]byte, error) { return encodeExplicit(plainGrantBudget(b)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (b *GrantBudget) UnmarshalJSON(text []byte) error {
+	return decodeExplicit(text, (*plainGrantBudget)(b))
+}
+
+// MarshalJSON implements json.Marshaler.
+func (q GrantQuotas) MarshalJSON() ([]byte, error) { return encodeExplicit(plainGrantQuotas(q)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (q *GrantQuotas) UnmarshalJSON(text []byte) error {
+	return decodeExplicit(text, (*plainGrantQuotas)(q))
+}
+
+// MarshalJSON implements json.Marshaler.
+func (o RunOptions) MarshalJSON() ([]byte, error) { return encodeExplicit(plainRunOptions(o)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *RunOptions) UnmarshalJSON(text []byte) error {
+	return decodeExplicit(text, (*plainRunOptions)(o))
+}
+
+// encodeExplicit encodes a struct, and adds the empty fields that its field Explicit names.
+func encodeExplicit(plain any) ([]byte, error) {
+	text, err := json.Marshal(plain)
+	if err != nil {
+		return nil, err
+	}
+
+	object := reflect.ValueOf(plain)
+	for field, explicit := range object.FieldByName("Explicit").Fields() {
+		value := object.FieldByName(field.Name)
+		if !explicit.Bool() || !value.IsZero() {
+			continue
+		}
+
+		member, err := json.Marshal(map[string]any{memberName(object, field.Name): value.Interface()})
+		if err != nil {
+			return nil, err
+		}
+		text = joinObjects(text, member)
+	}
+	return text, nil
+}
+
+// decodeExplicit decodes into a struct, and sets its field Explicit for the members that the text has.
+func decodeExplicit(text []byte, plain any) error {
+	if err := strictjson.Unmarshal(text, plain); err != nil {
+		return err
+	}
+	var members map[string]json.RawMessage
+	if err := strictjson.Unmarshal(text, &members); err != nil {
+		return err
+	}
+
+	object := reflect.ValueOf(plain).Elem()
+	for field, explicit := range object.FieldByName("Explicit").Fields() {
+		if members[memberName(object, field.Name)] != nil {
+			explicit.SetBool(true)
+		}
+	}
+	return nil
+}
+
+// memberName returns the name that a field of a struct has in JSON.
+func memberName(object reflect.Value, fieldName string) string {
+	field, _ := object.Type().FieldByName(fieldName)
+	name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+	return name
+}
+
+// joinObjects returns one object with the members of two compact JSON objects. The second isn't empty.
+func joinObjects(first, second []byte) []byte {
+	if string(first) == "{}" {
+		return second
+	}
+	return slices.Concat(first[:len(first)-1], []byte(","), second[1:])
+}
 
 // sent returns nil for a zero value that isn't explicit.
 func sent[T comparable](value T, explicit bool) *T {
@@ -23,84 +145,4 @@ func received[T any](member *T) (value T, present bool) {
 		return value, false
 	}
 	return *member, true
-}
-
-// receivedZero is like received, but reports only a zero value as explicit.
-func receivedZero[T comparable](member *T) (value T, explicit bool) {
-	var zero T
-	value, present := received(member)
-	return value, present && value == zero
-}
-
-// BudgetFields selects among the fields of a BudgetRule or a GrantBudget with the same names.
-type BudgetFields struct{ LowerCap bool }
-
-// RunOptionFields selects among the fields of RunOptions with the same names.
-type RunOptionFields struct{ MaxWaitMS bool }
-
-// These types lack the methods that encode and decode them.
-type (
-	plainBudgetRule  BudgetRule
-	plainGrantBudget GrantBudget
-	plainRunOptions  RunOptions
-)
-
-type budgetRuleBody struct {
-	plainBudgetRule
-	LowerCap *bool `json:"lower_cap,omitempty"`
-}
-
-// MarshalJSON implements json.Marshaler.
-func (b BudgetRule) MarshalJSON() ([]byte, error) {
-	return json.Marshal(budgetRuleBody{plainBudgetRule(b), sent(b.LowerCap, b.Explicit.LowerCap)})
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (b *BudgetRule) UnmarshalJSON(text []byte) error {
-	body := budgetRuleBody{plainBudgetRule(*b), sent(b.LowerCap, b.Explicit.LowerCap)}
-	err := strictjson.Unmarshal(text, &body)
-
-	*b = BudgetRule(body.plainBudgetRule)
-	b.LowerCap, b.Explicit.LowerCap = receivedZero(body.LowerCap)
-	return err
-}
-
-type grantBudgetBody struct {
-	plainGrantBudget
-	LowerCap *bool `json:"lower_cap,omitempty"`
-}
-
-// MarshalJSON implements json.Marshaler.
-func (b GrantBudget) MarshalJSON() ([]byte, error) {
-	return json.Marshal(grantBudgetBody{plainGrantBudget(b), sent(b.LowerCap, b.Explicit.LowerCap)})
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (b *GrantBudget) UnmarshalJSON(text []byte) error {
-	body := grantBudgetBody{plainGrantBudget(*b), sent(b.LowerCap, b.Explicit.LowerCap)}
-	err := strictjson.Unmarshal(text, &body)
-
-	*b = GrantBudget(body.plainGrantBudget)
-	b.LowerCap, b.Explicit.LowerCap = receivedZero(body.LowerCap)
-	return err
-}
-
-type runOptionsBody struct {
-	plainRunOptions
-	MaxWaitMS *int64 `json:"max_wait_ms,omitempty"`
-}
-
-// MarshalJSON implements json.Marshaler.
-func (o RunOptions) MarshalJSON() ([]byte, error) {
-	return json.Marshal(runOptionsBody{plainRunOptions(o), sent(o.MaxWaitMS, o.Explicit.MaxWaitMS)})
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (o *RunOptions) UnmarshalJSON(text []byte) error {
-	body := runOptionsBody{plainRunOptions(*o), sent(o.MaxWaitMS, o.Explicit.MaxWaitMS)}
-	err := strictjson.Unmarshal(text, &body)
-
-	*o = RunOptions(body.plainRunOptions)
-	o.MaxWaitMS, o.Explicit.MaxWaitMS = receivedZero(body.MaxWaitMS)
-	return err
 }

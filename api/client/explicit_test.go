@@ -17,6 +17,10 @@ func TestExplicit_RoundTrip(t *testing.T) {
 		{`"lower_cap":false`, func() any { return new(client.BudgetRule) }},
 		{`"lower_cap":false`, func() any { return new(client.GrantBudget) }},
 		{`"lower_cap":true`, func() any { return new(client.GrantBudget) }},
+		{`"run_retention_ms":null`, func() any { return new(client.Agent) }},
+		{`"budget":null`, func() any { return new(client.GrantQuotas) }},
+		{`"runs":{"max_waiting_runs":null}`, func() any { return new(client.Quotas) }},
+		{`"tools":{"tool_calls_per_minute":null}`, func() any { return new(client.Quotas) }},
 		{`"max_wait_ms":0`, func() any { return new(client.RunOptions) }},
 	} {
 		for text, want := range map[string]bool{"{}": false, "{" + c.member + "}": true} {

@@ -89,7 +89,9 @@ type NewOffer struct {
 	Organization string `json:"organization,omitempty"`
 	// PartnerTenantID is the partner's tenant; "" means the one with the same id as ours.
 	PartnerTenantID string `json:"partner_tenant_id,omitempty"`
-	// Terms are nil to keep those of an existing offer; a new one is then free.
+	// Terms are nil to keep those of an existing offer; a new one is then free. Zero Terms make the offer
+	// free. Otherwise an amount of 0 is omitted, unless Explicit names the field. The node keeps the price
+	// if all amounts are omitted, and refuses terms that omit only a part of the present price.
 	Terms *Terms `json:"terms,omitempty"`
 	// From announces Terms for a later time. Until then the existing offer keeps its terms.
 	From    time.Time `json:"from,omitzero"`
@@ -118,12 +120,46 @@ type NewOffer struct {
 	Pseudonymous *bool `json:"pseudonymous,omitempty"`
 	// CustomerID takes the place of Organization and PartnerTenantID; see AddCustomerOffer.
 	CustomerID string `json:"customer_id,omitempty"`
+	// Explicit names the fields whose zero values are sent.
+	Explicit OfferFields `json:"-"`
+}
+
+// OfferFields selects among the fields of a NewOffer with the same names.
+type OfferFields struct{ Terms bool }
+
+// termsBody is the JSON form of Terms in a request, which tells an amount of 0 from an omitted amount.
+type termsBody struct {
+	Terms
+	PerRunUSD           *float64 `json:"per_run_usd,omitempty"`
+	PerMillionInputUSD  *float64 `json:"per_million_input_usd,omitempty"`
+	PerMillionOutputUSD *float64 `json:"per_million_output_usd,omitempty"`
+	CapUSD              *float64 `json:"cap_usd,omitempty"`
+}
+
+type newOfferBody struct {
+	NewOffer
+	Terms *termsBody `json:"terms,omitempty"`
+}
+
+func (o *NewOffer) body() map[string]newOfferBody {
+	body := newOfferBody{NewOffer: *o}
+	if terms := o.Terms; terms != nil {
+		explicit := o.Explicit.Terms || *terms == Terms{}
+		body.Terms = &termsBody{
+			Terms:               *terms,
+			PerRunUSD:           sent(terms.PerRunUSD, explicit),
+			PerMillionInputUSD:  sent(terms.PerMillionInputUSD, explicit),
+			PerMillionOutputUSD: sent(terms.PerMillionOutputUSD, explicit),
+			CapUSD:              sent(terms.CapUSD, explicit),
+		}
+	}
+	return map[string]newOfferBody{"offer": body}
 }
 
 // AddOffer stores an offer, or changes the one for this agent and partner, and creates or extends
 // the partner's grant.
 func (c *Client) AddOffer(ctx context.Context, o NewOffer) (*Offer, error) {
-	return change[Offer](ctx, c, http.MethodPost, "offer", "/v1/federation/offers", map[string]NewOffer{"offer": o})
+	return change[Offer](ctx, c, http.MethodPost, "offer", "/v1/federation/offers", o.body())
 }
 
 // CustomerAccess says how a customer calls an offered agent.
@@ -143,7 +179,7 @@ type CustomerAccess struct {
 // AddCustomerOffer is AddOffer for an offer with a CustomerID. If that tenant doesn't exist, it is
 // created with a key.
 func (c *Client) AddCustomerOffer(ctx context.Context, o NewOffer) (*Offer, *CustomerAccess, error) {
-	r, err := at(http.MethodPost, "/v1/federation/offers", map[string]NewOffer{"offer": o})
+	r, err := at(http.MethodPost, "/v1/federation/offers", o.body())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -43,7 +43,7 @@ type Peering struct {
 }
 
 // Grant is what one side lets the other do for one tenant.
-// PutExports keeps the stored value of Scopes, Agents and Journal if they are zero.
+// PutExports keeps the stored value of each field that is zero.
 type Grant struct {
 	TenantID      string `json:"tenant_id"`       // theirs
 	LocalTenantID string `json:"local_tenant_id"` // ours
@@ -60,12 +60,15 @@ type Grant struct {
 }
 
 // GrantQuotas limit what the other side may use under one grant; nil means unlimited, 0 means none.
+// A put keeps the stored limit for nil, unless Explicit names the field.
 type GrantQuotas struct {
 	MaxConcurrentRuns *int64 `json:"max_concurrent_runs,omitempty"`
 	// Budget limits what all runs may cost per window. MaxRunCostUSD limits what one run may cost; with
 	// a budget, nil means the offer's cap or a hundredth of the budget.
 	Budget        *GrantBudget `json:"budget,omitempty"`
 	MaxRunCostUSD *float64     `json:"max_run_cost_usd,omitempty"`
+	// Explicit names the fields whose zero value is sent. Reading the quotas sets it.
+	Explicit GrantQuotaFields `json:"-"`
 }
 
 // GrantBudget is an amount per calendar window, in UTC.

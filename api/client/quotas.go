@@ -17,21 +17,56 @@ type apart[T any] struct {
 	} `json:"storage,omitzero"`
 }
 
+// QuotaFields selects among the limits of Quotas with the same names.
+type QuotaFields struct {
+	MaxConcurrentRuns, RunCreateQPS, RunCreateBurst, MaxWaitingRuns bool
+	ToolCallsPerMinute                                              bool
+	TokenBudget, MaxTokensPerRequest, MaxRequestsPerMinute          bool
+	MaxMemoryBytes, MaxFileBytes                                    bool
+}
+
+// quotaLink ties one limit of Quotas to its form in JSON, where it may be omitted.
+type quotaLink struct{ send, receive func() }
+
+func linkQuota[T any](limit **T, explicit *bool, member *Opt[*T]) quotaLink {
+	return quotaLink{
+		send:    func() { *member = Opt[*T]{value: *limit, sent: *limit != nil || *explicit} },
+		receive: func() { *limit, *explicit = member.value, member.sent },
+	}
+}
+
+func (q *Quotas) links(u *QuotasUpdate) []quotaLink {
+	explicit := &q.Explicit
+	return []quotaLink{
+		linkQuota(&q.Runs.MaxConcurrentRuns, &explicit.MaxConcurrentRuns, &u.Runs.MaxConcurrentRuns),
+		linkQuota(&q.Runs.RunCreateQPS, &explicit.RunCreateQPS, &u.Runs.RunCreateQPS),
+		linkQuota(&q.Runs.RunCreateBurst, &explicit.RunCreateBurst, &u.Runs.RunCreateBurst),
+		linkQuota(&q.MaxWaitingRuns, &explicit.MaxWaitingRuns, &u.MaxWaitingRuns),
+		linkQuota(&q.Tools.ToolCallsPerMinute, &explicit.ToolCallsPerMinute, &u.Tools.ToolCallsPerMinute),
+		linkQuota(&q.Models.TokenBudget, &explicit.TokenBudget, &u.Models.TokenBudget),
+		linkQuota(&q.Models.MaxTokensPerRequest, &explicit.MaxTokensPerRequest, &u.Models.MaxTokensPerRequest),
+		linkQuota(&q.Models.MaxRequestsPerMinute, &explicit.MaxRequestsPerMinute, &u.Models.MaxRequestsPerMinute),
+		linkQuota(&q.Storage.MaxMemoryBytes, &explicit.MaxMemoryBytes, &u.Storage.MaxMemoryBytes),
+		linkQuota(&q.MaxFileBytes, &explicit.MaxFileBytes, &u.MaxFileBytes),
+	}
+}
+
 // MarshalJSON implements json.Marshaler.
 func (q Quotas) MarshalJSON() ([]byte, error) {
-	type plain Quotas
-	return withApart(plain(q), Some(q.MaxWaitingRuns), Some(q.MaxFileBytes))
+	var u QuotasUpdate
+	for _, link := range q.links(&u) {
+		link.send()
+	}
+	return u.MarshalJSON()
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (q *Quotas) UnmarshalJSON(b []byte) error {
-	type plain Quotas
-	var a apart[*int64]
-	if err := strictjson.Unmarshal(b, &a); err != nil {
-		return err
+	var u QuotasUpdate
+	err := u.UnmarshalJSON(b)
+	for _, link := range q.links(&u) {
+		link.receive()
 	}
-	err := strictjson.Unmarshal(b, (*plain)(q))
-	q.MaxWaitingRuns, q.MaxFileBytes = a.Runs.MaxWaitingRuns, a.Storage.MaxFileBytes
 	return err
 }
 

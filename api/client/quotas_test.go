@@ -26,6 +26,7 @@ func TestQuotas(t *testing.T) {
 	if err := json.Unmarshal(raw, &back); err != nil {
 		t.Fatal(err)
 	}
+	q.Explicit = client.QuotaFields{MaxConcurrentRuns: true, MaxWaitingRuns: true, MaxFileBytes: true}
 	if diff := cmp.Diff(q, back.Q); diff != "" {
 		t.Error(diff)
 	}

@@ -35,7 +35,8 @@ type Entitlements struct {
 	ToolIDsAllowed       []string `json:"tool_ids_allowed"`
 }
 
-// Quotas are limits; a nil number means unlimited, 0 means none.
+// Quotas are limits; a nil number means unlimited, 0 means none. A put keeps the stored limit for nil,
+// unless Explicit names the field.
 type Quotas struct {
 	Runs struct {
 		MaxConcurrentRuns *int64   `json:"max_concurrent_runs"`
@@ -57,6 +58,8 @@ type Quotas struct {
 	MaxWaitingRuns *int64 `json:"-" member:"runs.max_waiting_runs"`
 	// MaxFileBytes is storage.max_file_bytes, for the same reason here.
 	MaxFileBytes *int64 `json:"-" member:"storage.max_file_bytes"`
+	// Explicit names the fields whose zero value is sent. Reading the quotas sets it.
+	Explicit QuotaFields `json:"-"`
 }
 
 // TokenBudget is what a tenant may spend on models in one window.
@@ -235,7 +238,7 @@ func (c *Client) GetQuotas(ctx context.Context, tenantID string) (*Quotas, error
 	return get[Quotas](ctx, c, "quota_config", "/v1/admin/tenants/{id}/quotas", tenantID)
 }
 
-// PutQuotas replaces all quotas of a tenant.
+// PutQuotas sets the quotas of a tenant that q has or names as explicit.
 func (c *Client) PutQuotas(ctx context.Context, tenantID string, q Quotas) (*Quotas, error) {
 	return change[Quotas](ctx, c, http.MethodPut, "quota_config", "/v1/admin/tenants/{id}/quotas", map[string]any{"quota_config": q}, tenantID)
 }
