@@ -133,6 +133,8 @@ type Placed struct {
 	Replace, ReplaceFailed bool
 	// Shares are set in the explanation of a run that is drawn by its own id.
 	Shares []Share
+	// Passed are the route's targets that the run has passed over, in the order of their weights.
+	Passed []PassedTarget
 	// Candidates explain the choice: every place that was considered, the chosen one first. They are omitted if the run stays
 	// here because no route says otherwise, unless Placing.Explain is set.
 	Candidates []Candidate
@@ -171,6 +173,8 @@ type Candidate struct {
 	Organization string   `json:"organization"`
 	Chosen       bool     `json:"chosen"`
 	Reasons      []Reason `json:"reasons"`
+	// Verdict is set in an explanation, for the places to which the run's route or selector leads.
+	Verdict *Verdict `json:"verdict,omitempty"`
 }
 
 // Reason is the result of one check of a candidate.

@@ -32,21 +32,25 @@ func (d *decision) local(n *Node) *option {
 		Candidate: run.Candidate{StackID: n.StackID, Organization: d.in.Here.Organization, Reasons: []run.Reason{}}, ok: true, local: true,
 	}
 	d.checkRules(o)
-	o.check("agent", d.in.Here.Agent, "agent:"+d.agentID, "The agent %s is %s here.", d.agentID, hosted(d.in.Here.Agent))
+	if d.in.Here.Agent {
+		o.pass("agent", "The agent %s is hosted here.", d.agentID)
+	} else {
+		o.fail(run.VerdictAgentMissing, "agent", "agent:"+d.agentID, "The agent %s is not hosted here.", d.agentID)
+	}
 	var supports map[string]bool
 	if len(d.required) > 0 && d.in.Here.Supports != nil {
 		supports = d.in.Here.Supports()
 	}
 	d.checkFeatures(o, supports, d.required)
-	o.check("classification", true, "", "All data classes are allowed within this organisation.")
+	o.pass("classification", "All data classes are allowed within this organisation.")
 	d.checkRegion(o, n.Region)
 	switch {
 	case n.Drained:
-		o.check("live", false, "live:"+n.StackID, "The node is drained and accepts no new runs.")
+		o.fail(run.VerdictNotReady, "live", "live:"+n.StackID, "The node is drained and accepts no new runs.")
 	case n.Silent:
 		o.idle = 3 // checkSilent goes on
 	default:
-		o.check("live", true, "", "The node is a member of this cluster.")
+		o.pass("live", "The node is a member of this cluster.")
 	}
 	if o.StackID != d.in.Here.StackID {
 		o.draw = d.draw("node/" + o.StackID) // the node that received the request keeps 0 and goes first
@@ -61,9 +65,11 @@ func (d *decision) checkSilent() {
 		switch {
 		case o.idle == 0:
 		case answers:
-			o.check("live", false, "live:"+o.StackID, "The node is not responding; other members of this cluster are available.")
+			o.fail(run.VerdictUnreachable, "live", "live:"+o.StackID,
+				"The node is not responding; other members of this cluster are available.")
 		default:
-			o.check("live", true, "", "The node is not responding; a run would wait for it.")
+			o.pass("live", "The node is not responding; a run would wait for it.")
+			o.object(run.VerdictUnreachable, "The node is not responding.")
 		}
 	}
 }
@@ -73,26 +79,22 @@ func (d *decision) remote(p *Peer) *option {
 	o := d.option(p)
 	d.checkRules(o)
 	d.checkPeering(o, p)
+	if !p.Reachable { // the following checks rely on its report, which is old
+		o.object(run.VerdictUnreachable, o.Organization+" is not responding.")
+	}
 	d.checkAgreement(o, p)
 	d.checkAgent(o, p)
-	d.checkGrant(o, p)
-	d.checkTerms(o, p)
+	grant := d.checkGrant(o, p)
 	d.checkLedger(o)
 	d.checkRegion(o, d.regionOf(o, p))
 	d.checkDistance(o)
 	d.checkSubcontracting(o)
+	d.checkTerms(o, p, grant)
 	d.checkLoad(o, p)
 	if tier := d.selector.PreferredModelTier; tier != "" && (p.Capabilities == nil || !slices.Contains(p.Capabilities.Models.Tiers, tier)) {
 		o.second = true
 	}
 	return o
-}
-
-func hosted(yes bool) string {
-	if yes {
-		return "hosted"
-	}
-	return "not hosted"
 }
 
 // checkRules checks o against the tenant's route and the caller's selector.
@@ -111,20 +113,22 @@ func (d *decision) checkRoute(o *option) {
 
 	switch {
 	case d.route != nil && o.led:
-		o.check("route", true, "", "The route %s targets this node.", d.route.ID)
+		o.pass("route", "The route %s targets this node.", d.route.ID)
 	case d.route != nil && slices.ContainsFunc(d.route.Targets, namesWithoutOrganization):
 		o.led = true
-		o.check("route", false, "route:"+o.StackID,
+		o.via = &d.route.Targets[slices.IndexFunc(d.route.Targets, namesWithoutOrganization)]
+		o.spare, o.score = d.score(o.via)
+		o.fail(run.VerdictUnknownNode, "route", "route:"+o.StackID,
 			"The route %s uses a node name that exists in several organisations: use %s or %s/%s.",
 			d.route.ID, o.Organization, o.Organization, o.StackID)
 	case d.route != nil:
-		o.check("route", false, "", "The route %s matches this run but does not target this node.", d.route.ID)
+		o.fail(run.VerdictRunOptions, "route", "", "The route %s matches this run but does not target this node.", d.route.ID)
 	case d.free:
-		o.check("route", true, "", "No route matches this run, so the caller's selector applies.")
+		o.pass("route", "No route matches this run, so the caller's selector applies.")
 	case o.led:
-		o.check("route", true, "", "No route matches this run, so it stays in this cluster.")
+		o.pass("route", "No route matches this run, so it stays in this cluster.")
 	default:
-		o.check("route", false, "", "No matching route targets this node.")
+		o.fail(run.VerdictRunOptions, "route", "", "No matching route targets this node.")
 	}
 }
 
@@ -135,7 +139,7 @@ func (d *decision) checkEarlierSteps(o *option) {
 		return
 	}
 
-	o.check("selector", false, "selector",
+	o.fail(run.VerdictRunOptions, "selector", "selector",
 		"The run continues work from another cluster and could repeat its side effects on this node.")
 
 	o.cause = "Client tool results must go to the cluster that made the tool calls; send a new message instead"
@@ -162,9 +166,10 @@ func (d *decision) checkSelector(o *option) {
 	switch {
 	case d.in.Asked.Selector == nil:
 	case unmet != nil:
-		o.check("selector", false, "selector", "The caller's selector requires %s.", strings.Join(unmet, " and "))
+		o.fail(run.VerdictRunOptions, "selector", "selector",
+			"The caller's selector requires %s.", strings.Join(unmet, " and "))
 	default:
-		o.check("selector", true, "", "The node matches the caller's selector.")
+		o.pass("selector", "The node matches the caller's selector.")
 	}
 }
 
@@ -187,14 +192,15 @@ func (d *decision) checkRegion(o *option, region string) {
 		if region == "" {
 			where = "the node's region is unknown"
 		}
-		o.check("region", false, "region:"+want.region, "The run's %s requires the region %s, but %s.", want.who, want.region, where)
+		o.fail(run.VerdictRegion, "region", "region:"+want.region,
+			"The run's %s requires the region %s, but %s.", want.who, want.region, where)
 		return
 	}
 	if d.region == "" && d.selector.Region == "" {
-		o.check("region", true, "", "The run has no region constraint.")
+		o.pass("region", "The run has no region constraint.")
 		return
 	}
-	o.check("region", true, "", "The node is in the region %s.", region)
+	o.pass("region", "The node is in the region %s.", region)
 }
 
 // checkPeering checks that there is an active peering with the peer's cluster.
@@ -202,19 +208,29 @@ func (d *decision) checkPeering(o *option, p *Peer) {
 	peering := p.Peering
 	switch {
 	case peering == nil:
-		o.check("peering", false, "peering:"+p.Organization, "There is no peering with %s.", p.Organization)
+		o.fail(run.VerdictNotPaired, "peering", "peering:"+p.Organization, "There is no peering with %s.", p.Organization)
 	case peering.State != registry.PeeringActive:
-		o.check("peering", false, "peering:"+p.Organization, "The peering with %s is %s.", p.Organization, peering.State)
+		o.fail(inactive(peering.State == registry.PeeringSuspended), "peering", "peering:"+p.Organization,
+			"The peering with %s is %s.", p.Organization, peering.State)
 		o.cause = "The peering is " + string(peering.State)
 	case p.State != registry.PeerAdmitted:
-		o.check("peering", false, "peering:"+p.Organization, "The peer is %s, not admitted.", p.State)
+		o.fail(inactive(p.State == registry.PeerSuspended), "peering", "peering:"+p.Organization,
+			"The peer is %s, not admitted.", p.State)
 	case peering.Organization != p.Organization || peering.ClusterID != "" && peering.ClusterID != o.target.ClusterID:
-		o.check("peering", false, "peering:"+p.Organization, "The node does not belong to the paired cluster.")
+		o.fail(run.VerdictNotPaired, "peering", "peering:"+p.Organization, "The node does not belong to the paired cluster.")
 	case o.target.ClusterID == "":
-		o.check("peering", false, "peering:"+p.Organization, "The node's cluster is not known yet.")
+		o.fail(run.VerdictNotReady, "peering", "peering:"+p.Organization, "The node's cluster is not known yet.")
 	default:
-		o.check("peering", true, "", "The peering with %s is active.", p.Organization)
+		o.pass("peering", "The peering with %s is active.", p.Organization)
 	}
+}
+
+// inactive returns the code for a peering that isn't active.
+func inactive(suspended bool) run.VerdictCode {
+	if suspended {
+		return run.VerdictSuspended
+	}
+	return run.VerdictNotPaired
 }
 
 // checkAgreement checks the negotiated agreement.
@@ -222,13 +238,14 @@ func (d *decision) checkAgreement(o *option, p *Peer) {
 	a := p.Agreement
 	switch {
 	case a == nil:
-		o.check("agreement", false, "agreement:"+p.StackID, "The peer has not reported its capabilities yet.")
+		o.fail(run.VerdictNotReady, "agreement", "agreement:"+p.StackID, "The peer has not reported its capabilities yet.")
 		return
 	case !a.Usable:
-		o.check("agreement", false, "agreement:"+p.StackID, "Negotiation with the peer failed: %s.", lacks(a.Missing, nil))
+		o.fail(run.VerdictIncompatible, "agreement", "agreement:"+p.StackID,
+			"Negotiation with the peer failed: %s.", lacks(a.Missing, nil))
 		return
 	}
-	o.check("agreement", true, "", "Agreed on contract %s.", a.Contract)
+	o.pass("agreement", "Agreed on contract %s.", a.Contract)
 	have := make(map[string]bool, len(a.Features))
 	for _, name := range a.Features {
 		have[negotiation.Canonical(name)] = true
@@ -245,11 +262,11 @@ func (d *decision) checkFeatures(o *option, have map[string]bool, want []string,
 		}
 	}
 	if len(lacking) == 0 {
-		o.check("capabilities", true, "", "The node has all required capabilities.")
+		o.pass("capabilities", "The node has all required capabilities.")
 		return
 	}
 	slices.Sort(lacking)
-	o.check("capabilities", false, lacking[0], "The node lacks %s.", lacks(known, lacking))
+	o.fail(run.VerdictIncompatible, "capabilities", lacking[0], "The node lacks %s.", lacks(known, lacking))
 	if o.led {
 		o.missing = append(o.missing, lacking[1:]...)
 	}
@@ -282,16 +299,17 @@ func lacks(known []negotiation.Missing, names []string) string {
 // checkDistance prevents a run from crossing too many organisations, and from returning to a cluster.
 func (d *decision) checkDistance(o *option) {
 	if hops := d.in.Asked.Hops; hops <= 0 {
-		o.check("hops", false, "hops", "%s", noHopsLeft(&d.in.Asked))
+		o.fail(run.VerdictRunOptions, "hops", "hops", "%s", noHopsLeft(&d.in.Asked))
 	} else {
-		o.check("hops", true, "", "The run may cross %d more organisations.", hops)
+		o.pass("hops", "The run may cross %d more organisations.", hops)
 	}
 	if o.seller != "" {
 		d.checkLocalLoop(o)
 	} else if slices.Contains(d.in.Asked.Via, o.target.ClusterID) {
-		o.check("loop", false, "loop:"+o.target.ClusterID, "The run has already passed through the cluster %s.", o.target.ClusterID)
+		o.fail(run.VerdictRunOptions, "loop", "loop:"+o.target.ClusterID,
+			"The run has already passed through the cluster %s.", o.target.ClusterID)
 	} else {
-		o.check("loop", true, "", "The run has not passed through the node's cluster.")
+		o.pass("loop", "The run has not passed through the node's cluster.")
 	}
 }
 
@@ -305,18 +323,19 @@ func (d *decision) checkLoad(o *option, p *Peer) {
 		if p.FreeSlots <= 0 {
 			o.idle = 1
 		}
-		o.check("live", true, "", "The node accepts runs, but has marked its offer as unavailable: runs will probably fail.")
+		o.pass("live", "The node accepts runs, but has marked its offer as unavailable: runs will probably fail.")
 	case p.Reachable && p.Ready && p.FreeSlots > 0:
-		o.check("live", true, "", "The node is healthy and has capacity for %d more runs.", p.FreeSlots)
+		o.pass("live", "The node is healthy and has capacity for %d more runs.", p.FreeSlots)
 	case p.Reachable && p.Ready:
 		o.idle = 1
-		o.check("live", true, "", "The node is healthy; new runs will wait for a free worker.")
+		o.pass("live", "The node is healthy; new runs will wait for a free worker.")
 	case p.Reachable:
 		o.idle = 2
-		o.check("live", true, "", "The node is reachable but is not accepting new runs; a run would wait for it.")
+		o.object(run.VerdictNotReady, o.Organization+" responds, but is not accepting new runs.")
+		o.pass("live", "The node is reachable but is not accepting new runs; a run would wait for it.")
 	default:
 		o.idle = 3
-		o.check("live", true, "", "The node is not responding%s; a run would wait while it is unreachable.", because(p.Reason))
+		o.pass("live", "The node is not responding%s; a run would wait while it is unreachable.", because(p.Reason))
 	}
 }
 

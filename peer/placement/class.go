@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -34,7 +35,7 @@ func (d *decision) checkClass(o *option) {
 		limiter = "without a route that sets --max-class, a peer gets"
 	}
 	o.cause = fmt.Sprintf("The run's data class is %s, but %s at most %s", d.class, limiter, limit)
-	o.check("classification", false, "classification:"+d.class, "%s.", o.cause)
+	o.fail(run.VerdictDataClass, "classification", "classification:"+d.class, "%s.", o.cause)
 }
 
 // classLimit returns the strictest limit of the route's targets that lead to o, or "" for none.

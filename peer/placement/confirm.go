@@ -32,6 +32,12 @@ func (p *Placer) confirm(ctx context.Context, a *run.Placing, routes []*Route) b
 	return p.confirmPeers(ctx, p.targetPeers(a, routes), isIdle) || p.confirmLocal(ctx, routes)
 }
 
+// confirmRefusals polls those of the refusing peerings that are idle, so that a target is used again soon
+// after its repair. It reports whether there were any.
+func (p *Placer) confirmRefusals(ctx context.Context, refusing []string) bool {
+	return len(refusing) > 0 && p.o.Confirm != nil && p.o.Confirm(ctx, refusing...)
+}
+
 // targetPeers returns the nodes to which a run may go.
 func (p *Placer) targetPeers(a *run.Placing, routes []*Route) []Peer {
 	plain := *a

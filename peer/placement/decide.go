@@ -29,6 +29,8 @@ type Decision struct {
 	passed []string
 	// missed are the peerings of the targets that don't respond, if the run lacks a healthy one.
 	missed []string
+	// refusing are the peerings of the targets that are known to refuse the run.
+	refusing []string
 }
 
 // found reports whether there is a place for the run.
@@ -41,11 +43,30 @@ func (d *Decision) found() bool { return d.Local || len(d.Targets) > 0 }
 // places. Without a matching route, that is this cluster or, if the caller has a selector, every place. Places that the selector,
 // the agreement, the grant, the data class or the region doesn't allow are removed.
 //
-// The others are ordered. Places that accept runs go before those that don't, and among them, avoided ones go last, by the age of
-// their last failure. Then come the executor of the conversation's last turn, free capacity, the preferred tier and the weights.
-// Those are applied by a hash of the run's key, so that runs with the same key stay at the same place. In a tie, this cluster goes
-// first.
+// The others are ordered. Places that are known to refuse the run go last. Places that accept runs go before those that don't,
+// and among them, avoided ones go last, by the age of their last failure. Then come the executor of the conversation's last turn,
+// free capacity, the preferred tier and the weights. Those are applied by a hash of the run's key, so that runs with the same key
+// stay at the same place. In a tie, this cluster goes first.
 func Decide(in *Input) *Decision {
+	d := evaluate(in)
+	made := &Decision{
+		Placed: d.placed(), agent: in.Here.Agent, route: d.route, passed: d.passedOver(), missed: d.missed(), refusing: d.refusing(),
+	}
+	if !made.found() {
+		made.Missing = []string{}
+		made.resale = in.Asked.NoResale && d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.Terms != nil })
+		for _, o := range d.options {
+			made.Missing = append(made.Missing, o.missing...)
+			made.cause = cmp.Or(made.cause, d.cause(o))
+		}
+		slices.Sort(made.Missing)
+		made.Missing, made.noHops = slices.Compact(made.Missing), noHopsLeft(&in.Asked)
+	}
+	return made
+}
+
+// evaluate checks all places, and sorts them by preference.
+func evaluate(in *Input) *decision {
 	d := newDecision(in)
 	for i := range in.Here.Nodes {
 		d.options = append(d.options, d.local(&in.Here.Nodes[i]))
@@ -62,21 +83,11 @@ func Decide(in *Input) *Decision {
 	if in.Asked.Explain || !slices.ContainsFunc(d.options, func(o *option) bool { return o.ok }) { // a refusal explains, too
 		add(false)
 	}
+	d.shareRefusals()
 	d.rankByHistory()
 	d.unknown()
 	slices.SortFunc(d.options, (*option).compare)
-	made := &Decision{Placed: d.placed(), agent: in.Here.Agent, route: d.route, passed: d.passedOver(), missed: d.missed()}
-	if !made.found() {
-		made.Missing = []string{}
-		made.resale = in.Asked.NoResale && d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.Terms != nil })
-		for _, o := range d.options {
-			made.Missing = append(made.Missing, o.missing...)
-			made.cause = cmp.Or(made.cause, d.cause(o))
-		}
-		slices.Sort(made.Missing)
-		made.Missing, made.noHops = slices.Compact(made.Missing), noHopsLeft(&in.Asked)
-	}
-	return made
+	return d
 }
 
 // cause explains why a place to which the rule leads takes no run, or returns "". It names no
@@ -203,6 +214,9 @@ func (d *decision) placed() *run.Placed {
 
 	for i, o := range d.options {
 		o.Chosen = i == 0 && o.ok
+		if d.in.Asked.Explain && o.led {
+			o.Verdict = new(d.verdict(o))
+		}
 		p.Candidates = append(p.Candidates, o.Candidate)
 
 		if o.Chosen && o.local {
@@ -230,6 +244,7 @@ func (d *decision) placed() *run.Placed {
 	}
 
 	p.Shares = d.shares()
+	p.Passed = d.passedTargets()
 	return p
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/model/policy"
 )
 
@@ -192,5 +193,5 @@ func (d *decision) checkClientTools(o *option) {
 
 	o.cause = "tool_choice requires a call of the client's tools, but a peer gets them only by a route with --client-tools " +
 		"(no_client_tools: false)"
-	o.check("capabilities", false, "client_tools", "%s.", o.cause)
+	o.fail(run.VerdictRunOptions, "capabilities", "client_tools", "%s.", o.cause)
 }

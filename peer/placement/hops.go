@@ -64,7 +64,7 @@ func (p *Placer) ClusterOf(organization string) (clusterID string) {
 // agents that work for its partners.
 func (d *decision) checkSubcontracting(o *option) {
 	if d.hostsPartners {
-		o.check("subcontracting", true, "",
+		o.pass("subcontracting",
 			"A child of a partner's run can go to this peer only if the partner allows subcontracting; use called_for "+
 				"(--called-for) to check that case.")
 	}

@@ -5,10 +5,13 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -43,6 +46,53 @@ func (p *Placer) sellers(routes []*Route) (list []Peer) {
 	return list
 }
 
+// addLocalReports gives the sellers in this cluster the report that a peer would send about the run's agent.
+// A seller whose report can't be read has none, and so isn't known to refuse.
+func (p *Placer) addLocalReports(ctx context.Context, in *Input) {
+	for i := range in.Peers {
+		if seller := &in.Peers[i]; seller.Peering != nil && seller.Peering.IsLocal() {
+			seller.Capabilities, _ = p.localReport(ctx, seller.Peering, &in.Asked)
+		}
+	}
+}
+
+func (p *Placer) localReport(ctx context.Context, peering *registry.Peering, a *run.Placing) (*registry.Capabilities, error) {
+	grant, granted := peering.Export(a.Auth.TenantID)
+	if !granted {
+		return nil, nil
+	}
+
+	sold := p.ownAgent(ctx, grant.LocalTenantID, a.AgentID)
+	report := new(registry.Capabilities)
+
+	err := p.o.Routes.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+		offer, err := registry.GetOffer(r, peering.ID, &grant, a.AgentID)
+		if err != nil {
+			return err
+		}
+		seller, err := tenancy.GetTenant(r, grant.LocalTenantID)
+		if err != nil {
+			return err
+		}
+
+		active := seller.Status == tenancy.Active && sold != nil && sold.Status != agent.Inactive
+		if offer != nil && active {
+			report.Offers = []registry.OfferSummary{{TenantID: a.Auth.TenantID, AgentID: a.AgentID, Conditions: offer.Conditions}}
+		}
+
+		if offer != nil {
+			grant.Agents = []string{a.AgentID} // the budget may have room only for a cheaper agent
+		}
+		narrowed := registry.Peering{ID: peering.ID, Exports: []registry.Grant{grant}}
+		report.ExhaustedBudgets, err = narrowed.ExhaustedBudgets(r, report.Offers, time.Now())
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return report, nil
+}
+
 // confirmLocal brings the local peerings up to date if a route needs one, and reports whether it has.
 func (p *Placer) confirmLocal(ctx context.Context, routes []*Route) bool {
 	return p.o.Local != nil && slices.ContainsFunc(routes, (*Route).buysLocally) && p.o.Local.Sync(ctx) == nil
@@ -69,11 +119,12 @@ func (d *decision) checkLocalLoop(o *option) {
 	passed := slices.DeleteFunc(slices.Clone(d.in.Asked.Via), func(hop string) bool { return !id.IsLocalPeering(hop) })
 	switch {
 	case slices.Contains(passed, o.target.PeeringID), slices.Contains(passed, id.OfLocalPeering(d.tenantID, o.seller)):
-		o.check("loop", false, "loop:"+o.seller, "The run has already passed through the tenant %s.", o.seller)
+		o.fail(run.VerdictRunOptions, "loop", "loop:"+o.seller, "The run has already passed through the tenant %s.", o.seller)
 	case len(passed) >= run.MaxLocalHops:
-		o.check("loop", false, "loop:"+o.seller, "A run must pass between tenants at most %d times.", run.MaxLocalHops)
+		o.fail(run.VerdictRunOptions, "loop", "loop:"+o.seller,
+			"A run must pass between tenants at most %d times.", run.MaxLocalHops)
 	default:
-		o.check("loop", true, "", "The run has not passed through the tenant %s.", o.seller)
+		o.pass("loop", "The run has not passed through the tenant %s.", o.seller)
 	}
 }
 

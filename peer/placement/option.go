@@ -22,6 +22,11 @@ type option struct {
 	missing []string // what the place lacks, if the rule leads to it
 	cause   string   // explains missing, if its names don't
 
+	// objection is the first reason why the place can't take the run now, or "". why is its sentence.
+	objection run.VerdictCode
+	why       string
+	refuses   bool // its last report says that it would refuse the run
+
 	local  bool
 	named  bool // the route or the caller names this node
 	target run.Target
@@ -49,10 +54,15 @@ func (o *option) compare(p *option) int {
 		return c
 	}
 	if !o.ok {
-		return cmp.Or(order(o.led, p.led), order(o.local, p.local), o.byName(p))
+		return cmp.Or(order(o.led, p.led), order(o.local, p.local), cmp.Compare(o.idle, p.idle), o.byName(p))
 	}
+	return cmp.Or(o.rank(p), o.byWeight(p))
+}
+
+// byWeight orders options by the draw of their targets, and breaks ties.
+func (o *option) byWeight(p *option) int {
 	return cmp.Or(
-		o.rank(p), cmp.Compare(o.score, p.score),
+		order(!o.spare, !p.spare), cmp.Compare(o.score, p.score),
 		order(o.local, p.local), cmp.Compare(o.draw, p.draw), cmp.Compare(o.tie, p.tie), o.byName(p),
 	)
 }
@@ -60,6 +70,7 @@ func (o *option) compare(p *option) int {
 // rank compares two eligible options by everything that comes before the weights.
 func (o *option) rank(p *option) int {
 	return cmp.Or(
+		order(!o.refuses, !p.refuses),
 		cmp.Compare(max(o.idle, 1), max(p.idle, 1)), // whether they accept runs
 		order(!o.avoided, !p.avoided),
 		o.failedAt.Compare(p.failedAt), // the oldest failure is the most likely to have been repaired
@@ -113,16 +124,29 @@ func (d *decision) option(p *Peer) *option {
 	return o
 }
 
-// check records the result of one check of o. For a failed check, missing is a short name of what o lacks.
-func (o *option) check(name string, ok bool, missing, format string, args ...any) bool {
-	o.Reasons = append(o.Reasons, run.Reason{Check: name, OK: ok, Detail: fmt.Sprintf(format, args...)})
-	if !ok {
-		o.ok = false
-		if o.led && missing != "" {
-			o.missing = append(o.missing, missing)
-		}
+// pass records a check that o has passed.
+func (o *option) pass(name, format string, args ...any) {
+	o.record(name, true, format, args...)
+}
+
+// fail records a check that keeps the run from o. missing is a short name of what o lacks.
+func (o *option) fail(code run.VerdictCode, name, missing, format string, args ...any) {
+	o.object(code, o.record(name, false, format, args...))
+	o.ok = false
+	if o.led && missing != "" {
+		o.missing = append(o.missing, missing)
 	}
-	return ok
+}
+
+// record adds the result of a check to o's reasons, and returns its sentence.
+func (o *option) record(name string, ok bool, format string, args ...any) string {
+	detail := format
+	if len(args) > 0 {
+		detail = fmt.Sprintf(format, args...)
+	}
+
+	o.Reasons = append(o.Reasons, run.Reason{Check: name, OK: ok, Detail: detail})
+	return detail
 }
 
 // weigh sets the weight-based fields of o from the best of the route's targets that lead to o. It reports whether any target
@@ -137,13 +161,7 @@ func (d *decision) weigh(o *option) bool {
 		if !t.leads(o) || d.in.Asked.NoResale && t.Terms != nil || t.StackID != "" && !t.qualified() && d.namesake(o) {
 			continue
 		}
-		w := t.weight()
-		spare, score := w == 0, 0.0
-		if !spare {
-			// Weighted sampling by Efraimidis and Spirakis: the probability that a target has the smallest -ln(u)/w is its share
-			// of the weights. The same holds for the second smallest among the remaining targets, and so on.
-			score = -math.Log(d.draw(t.name())) / float64(w)
-		}
+		spare, score := d.score(t)
 		if better := !led || o.spare && !spare || o.spare == spare && score < o.score; better {
 			o.spare, o.score, o.named = spare, score, t.StackID != ""
 			o.via = t
@@ -155,6 +173,17 @@ func (d *decision) weigh(o *option) bool {
 		led = true
 	}
 	return led
+}
+
+// score draws a target's place in the order; the smallest score wins. A spare target has none.
+func (d *decision) score(t *Target) (spare bool, score float64) {
+	if t.weight() == 0 {
+		return true, 0
+	}
+
+	// Weighted sampling by Efraimidis and Spirakis: the probability that a target has the smallest -ln(u)/w is its share
+	// of the weights. The same holds for the second smallest among the remaining targets, and so on.
+	return false, -math.Log(d.draw(t.name())) / float64(t.weight())
 }
 
 // concerns reports whether the rule may lead to a peer.

@@ -177,14 +177,15 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 	case !fault.Is(err, fault.NotFound):
 		return nil, err
 	}
-	p.addHealth(in)
-	made := Decide(in)
-	if (a.Explain || !made.found()) && p.confirm(ctx, a, routes) {
+	made := p.decideWithHealth(ctx, in)
+
+	explains := a.Explain || !made.found()
+	confirmed := explains && p.confirm(ctx, a, routes)
+	if confirmed || p.confirmRefusals(ctx, made.refusing) {
 		in.Peers, complete = p.peers(a, routes)
-		p.addHealth(in)
-		made = Decide(in)
+		made = p.decideWithHealth(ctx, in)
 	}
-	if a.Explain || !made.found() {
+	if a.Explain || !made.found() || slices.ContainsFunc(made.Passed, isUnknown) {
 		if in.Unmet = p.unmet(a, routes); !complete {
 			in.Peers = p.withOthers(in.Peers, maxCandidates) // the refusal names them too
 		}
@@ -195,4 +196,15 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 	made = p.tryAvoided(in, made)
 	made.MaxHops = maxHops
 	return made, nil
+}
+
+// decideWithHealth adds what this node knows about the targets of in, and decides.
+func (p *Placer) decideWithHealth(ctx context.Context, in *Input) *Decision {
+	hasChoice := func(r *Route) bool { return len(r.Targets) > 1 && r.Match.is(&in.Asked, r.Match.ModelTier) }
+	if in.Asked.Explain || slices.ContainsFunc(in.Routes, hasChoice) { // otherwise the seller's own refusal will do
+		p.addLocalReports(ctx, in)
+	}
+
+	p.addHealth(in)
+	return Decide(in)
 }

@@ -194,6 +194,11 @@ func TestPlacer_Explain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if verdict := explained.Candidates[0].Verdict; verdict == nil || !verdict.OK() {
+		t.Errorf("the verdict on the chosen node: got %+v, want ok", verdict)
+	}
+	explained.Candidates[0].Verdict = nil // only an explanation has it
+
 	placed, err = p.Place(t.Context(), asked(), false)
 	if diff := cmp.Diff(placed, explained); diff != "" || err != nil {
 		t.Errorf("what is explained is not what is done: %s %v", diff, err)

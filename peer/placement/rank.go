@@ -30,16 +30,16 @@ func (d *decision) rankByHistory() {
 
 		if o.local && o.idle == 0 && d.route.obeysCircuits() && d.in.Here.Full {
 			o.idle = 1
-			o.check("live", true, "", "This cluster has no free worker.")
+			o.pass("live", "This cluster has no free worker.")
 		}
 		if o.avoided {
-			o.check("live", true, "", "The target is avoided, because %s; it gets only trials, "+
+			o.pass("live", "The target is avoided, because %s; it gets only trials, "+
 				"and runs that no other target can take.", whyAvoided(circuit))
 		}
 
-		unhealthy := o.idle > 1 || !d.mayTakeOver(circuit)
+		unhealthy := o.idle > 1 || o.refuses || !d.mayTakeOver(circuit)
 		if d.in.Asked.OnlyHealthy && unhealthy {
-			o.check("live", false, "live:"+o.StackID, "The run needs a target that is healthy.")
+			o.fail(run.PassedAvoided, "live", "live:"+o.StackID, "The run needs a target that is healthy.")
 		}
 	}
 }
@@ -77,8 +77,14 @@ func (d *decision) hasHome() bool {
 	return d.route != nil && d.route.splits() && d.in.Asked.Home != nil
 }
 
+// refusingTier is above the tiers of all targets that may take a run.
+const refusingTier = 2 * (MaxTargets + 1)
+
 // tierOf returns the run.Target.Tier of an option.
 func (d *decision) tierOf(o *option) (tier int) {
+	if o.refuses {
+		return refusingTier
+	}
 	if d.hasHome() && !o.home {
 		tier++
 	}

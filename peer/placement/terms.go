@@ -2,11 +2,12 @@ package placement
 
 import (
 	"context"
-	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -55,52 +56,84 @@ func (r *Routes) ForAgents(ctx context.Context, tenantID string) (map[string]*Ro
 	return found, err
 }
 
-// checkTerms predicts refusals because of a price or a grant's budget. It only explains: a real run
-// is offered anyway, because the peer's last report may be outdated and its refusal is exact.
-func (d *decision) checkTerms(o *option, p *Peer) {
-	if !d.in.Asked.Explain || !o.led || p.Capabilities == nil {
+// checkTerms finds the refusals that follow from a peer's last report. grant is nil if there is none.
+func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
+	if !o.led || grant == nil || p.Capabilities == nil {
 		return
 	}
+
 	accepted := o.target.Terms
-	if limit := d.in.Asked.Request.Options.MaxCostUSD; limit != nil && accepted != nil && quota.NUSD(*limit) < int64(accepted.Fee) {
-		o.check("terms", false, "terms", "The run's cost limit of %s USD is too low for the price of %s.",
-			quota.FormatUSD(quota.NUSD(*limit)), accepted.Price())
+	offered, isOffered := d.offeredTerms(p.Capabilities)
+	limit := d.in.Asked.Request.Options.MaxCostUSD
+
+	switch {
+	case !isOffered && o.pinned != nil && grant.Agents != nil && !grant.ShowsAgents(): // the grant exists only for offers
+		d.refuse(o, run.VerdictOfferWithdrawn, "%s doesn't offer the agent %s at present.", o.Organization, d.agentID)
+	case !offered.Priced():
+	case accepted == nil:
+		d.refuse(o, run.VerdictTermsNotAccepted, "The agent costs %s, but this price has not been accepted for the route.", offered.Price())
+	case offered.Exceeds(accepted):
+		d.refuse(o, run.VerdictPriceChanged, "The agent now costs %s; the price accepted for the route is %s.",
+			offered.Price(), accepted.Price())
+	case limit != nil && quota.NUSD(*limit) < int64(offered.Fee):
+		d.refuse(o, run.VerdictRunOptions, "The run's cost limit of %s USD is too low for the price of %s.",
+			quota.FormatUSD(quota.NUSD(*limit)), offered.Price())
 	}
-	offers := p.Capabilities.Offers
-	if i := slices.IndexFunc(offers, func(s registry.OfferSummary) bool { return s.TenantID == d.tenantID && s.AgentID == d.agentID }); i >= 0 {
-		const remedy = " Accept the price with 'agentos offers use %s/%s'."
-		switch terms := offers[i].At(d.in.Now).Terms; {
-		case !terms.Priced():
-		case accepted == nil:
-			o.check("terms", false, "terms", "The agent costs %s, but this price has not been accepted for the route "+
-				"(terms_not_accepted)."+remedy,
-				terms.Price(), o.Organization, d.agentID)
-		case terms.Exceeds(accepted):
-			o.check("terms", false, "terms", "The agent now costs %s; the price accepted for the route is %s (price_changed)."+remedy,
-				terms.Price(), accepted.Price(), o.Organization, d.agentID)
+
+	d.checkGrantLimits(o, p.Capabilities, grant, offered.Fee)
+}
+
+// offeredTerms returns the present terms of a peer's offer of the run's agent to the run's tenant.
+func (d *decision) offeredTerms(report *registry.Capabilities) (terms negotiation.Terms, found bool) {
+	for i := range report.Offers {
+		if offer := &report.Offers[i]; offer.TenantID == d.tenantID && offer.AgentID == d.agentID {
+			return offer.At(d.in.Now).Terms, true
 		}
 	}
-	for _, b := range p.Capabilities.ExhaustedBudgets {
+	return terms, false
+}
+
+// checkGrantLimits finds the limits of a grant that leave no room for a run with the given fee.
+func (d *decision) checkGrantLimits(o *option, report *registry.Capabilities, grant *registry.Grant, fee negotiation.Amount) {
+	for _, b := range report.ExhaustedBudgets {
 		if b.TenantID == d.tenantID && d.in.Now.Before(b.ResetsAt) {
-			o.check("terms", false, "terms", "Another run would exceed the grant's budget, which resets at %s.",
+			d.refuse(o, run.VerdictBudgetExhausted, "Another run would exceed the grant's budget, which resets at %s.",
 				b.ResetsAt.UTC().Format(time.RFC3339))
 			return
 		}
 	}
+
+	switch q := grant.Quotas; {
+	case q == nil:
+	case q.MaxConcurrentRuns != nil && *q.MaxConcurrentRuns == 0:
+		d.refuse(o, run.VerdictGrantLimit, "The grant allows no concurrent runs.")
+	case q.MaxRunCostUSD != nil && quota.NUSD(*q.MaxRunCostUSD) < int64(fee):
+		d.refuse(o, run.VerdictGrantLimit, "The grant's limit on the cost of a run is below the price of %v.", fee)
+	}
+}
+
+// refuse records that o would refuse the run. A real run is still offered there after all other targets,
+// because the peer's report may be outdated, and its refusal is exact.
+func (d *decision) refuse(o *option, code run.VerdictCode, format string, args ...any) {
+	o.refuses = true
+	if d.in.Asked.Explain {
+		o.fail(code, "terms", "terms", format, args...)
+		return
+	}
+	o.object(code, o.record("terms", false, format, args...))
 }
 
 // checkLedger leaves out a peer for priced runs while their receipts can't be agreed on.
 func (d *decision) checkLedger(o *option) {
 	if o.target.Terms.Priced() && d.route.RequireReceipts && !o.target.Receipts {
 		o.cause = "The route requires receipts, but " + o.Organization + " lacks that feature"
-		o.check("terms", false, "receipts", "%s.", o.cause)
+		o.fail(run.VerdictIncompatible, "terms", "receipts", "%s.", o.cause)
 	}
 	if stopped := d.in.Here.LedgerStopped; stopped == nil || !o.target.Terms.Priced() || !stopped(o.target.PeeringID) {
 		return
 	}
-	o.check("terms", false, "ledger",
-		"Priced runs can't be sent to %s because the receipt ledger has stopped; see 'agentos peerings statement %[1]s'.",
-		o.Organization)
+	o.fail(run.VerdictLedgerStopped, "terms", "ledger",
+		"Priced runs can't be sent to %s because the receipt ledger has stopped.", o.Organization)
 	o.cause = "The receipt ledger with the seller has stopped; an operator must run 'agentos peerings reattach' to " +
 		"start a new ledger"
 }

@@ -20,24 +20,33 @@ func (d *decision) unknown() {
 	for i := range targets {
 		t := &targets[i]
 		at := slices.IndexFunc(d.in.Unmet, func(p registry.Peer) bool { return p.Organization == t.Organization })
-		if at < 0 && (t.Local || d.route == nil || slices.ContainsFunc(d.options, t.leads)) {
+		known := t.Local || d.route == nil || slices.ContainsFunc(d.options, t.leads)
+		if at < 0 && known {
 			continue
 		}
 		o := &option{ok: true, led: true}
 		o.Candidate = run.Candidate{StackID: t.StackID, Organization: t.Organization, Reasons: []run.Reason{}}
 		if d.route != nil {
-			o.check("route", true, "", "The route %s targets this node.", d.route.ID)
+			o.via = t
+			o.spare, o.score = d.score(t)
+			o.pass("route", "The route %s targets this node.", d.route.ID)
 		}
 		missing := "peering:" + strings.Trim(t.Organization+"/"+t.StackID, "/")
 		switch {
+		case at < 0 && t.SellerTenantID != "":
+			o.fail(run.VerdictOfferWithdrawn, "peering", missing, "The seller has withdrawn its offer.")
+		case at < 0 && t.StackID != "":
+			o.fail(run.VerdictUnknownNode, "peering", missing, "No node with the name %s was found.", t.place())
 		case at < 0:
-			o.check("peering", false, missing, "No peer with this name was found.")
+			o.fail(run.VerdictNotPaired, "peering", missing, "This cluster is not paired with %s.", t.Organization)
 		case d.in.Unmet[at].State == registry.PeerSuspended:
-			o.check("peering", false, missing, "The peering with %s is suspended.", t.Organization)
+			o.fail(run.VerdictSuspended, "peering", missing, "The peering with %s is suspended.", t.Organization)
 		default:
 			p := &d.in.Unmet[at]
-			o.check("peering", true, "", "The peering with %s is active.", t.Organization)
-			o.check("live", false, "live:"+t.Organization, "The peer is unreachable at %s%s; none of its nodes has responded yet.",
+			o.pass("peering", "The peering with %s is active.", t.Organization)
+			o.object(run.VerdictUnreachable, t.Organization+" has not responded yet.")
+			o.fail(run.VerdictUnreachable, "live", "live:"+t.Organization,
+				"The peer is unreachable at %s%s; none of its nodes has responded yet.",
 				p.Address, because(p.Reason))
 		}
 		d.options = append(d.options, o)
@@ -59,4 +68,9 @@ func (p *Placer) unmet(a *run.Placing, routes []*Route) (list []registry.Peer) {
 		}
 	}
 	return list
+}
+
+// isUnknown reports whether a target may be one of Input.Unmet, which only a second decision gets.
+func isUnknown(t run.PassedTarget) bool {
+	return t.Verdict.Code == run.VerdictNotPaired || t.Verdict.Code == run.VerdictUnknownNode
 }
