@@ -52,6 +52,12 @@ func (c *call) listAudit() error {
 	if f.Principal != "" { // without a principal, a cursor's filter has four parts
 		filter += "\n" + f.Principal
 	}
+	if f.Organization = c.query.Get("peer"); f.Organization != "" {
+		filter += "\npeer=" + f.Organization
+	}
+	if f.TrustDomains, err = c.trustDomainsOf(read, f.Organization); err != nil {
+		return err
+	}
 	if f.After, err = auditPlace(cursor, chain, filter); err != nil {
 		return err
 	}
@@ -79,6 +85,37 @@ func (c *call) listAudit() error {
 		members = append(members, member{"former_ca_fingerprints", cas[1:]})
 	}
 	return c.reply(http.StatusOK, members...)
+}
+
+// trustDomainsOf returns the trust domains of all peerings with an organisation, including revoked ones. The
+// name itself is among them, so that a trust domain selects its records too.
+func (c *call) trustDomainsOf(read storage.Read, organization string) ([]string, error) {
+	if organization == "" {
+		return nil, nil
+	}
+
+	domains := []string{organization}
+	if c.s.o.Peerings == nil {
+		return domains, nil
+	}
+
+	const pageSize = 200
+	for cursor := ""; ; {
+		page, next, _, err := c.s.o.Peerings.List(c.ctx(), read, cursor, pageSize)
+		if err != nil {
+			return nil, err
+		}
+
+		for i := range page {
+			if page[i].Organization == organization && page[i].TrustDomain != "" {
+				domains = append(domains, page[i].TrustDomain)
+			}
+		}
+		if next == "" {
+			return domains, nil
+		}
+		cursor = next
+	}
 }
 
 func (c *call) getAuditRetention() error {

@@ -184,6 +184,9 @@ func (s *Simulated) Serve(tap func(http.Handler) http.Handler) (err error) {
 	return nil
 }
 
+// SetDrained does what an operator's drain of the node does, or ends that.
+func (s *Simulated) SetDrained(drained bool) { s.n.setDrained(drained) }
+
 // Handler returns the handler of the API.
 func (s *Simulated) Handler() http.Handler { return s.api.Handler() }
 

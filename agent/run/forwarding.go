@@ -69,6 +69,11 @@ type Forwarding struct {
 	// Refusals holds the last refusal of each target, by its index.
 	Refusals    map[int]Refusal `json:"refusals,omitempty"`
 	LastRefusal *Refusal        `json:"last,omitempty"`
+	// Skipped are the targets that the run has passed over without asking them, and those that the runs
+	// which it replaces have left.
+	Skipped []PassedTarget `json:"skipped,omitempty"`
+	// Audited is empty until the run leaves its first target. Its keys are indexes of Targets.
+	Audited map[int]Audited `json:"audited,omitempty"`
 	// Lost is set if the run was given up because its executor could no longer be reached. Late is the result that the executor
 	// had by then.
 	Lost bool        `json:"lost,omitempty"`
@@ -100,10 +105,13 @@ type Refusal struct {
 	// ResetsAt is when the grant's budget has room again, if that is why.
 	ResetsAt *time.Time `json:"resets_at,omitempty"`
 	// Reason is the peer's details.reason, if that is about its file quota or an offer's price. It is
-	// budget_reserved if the run wasn't sent, because of reservations in the buyer's own budgets.
+	// budget_reserved if the run wasn't sent, because of reservations in the buyer's own budgets, and
+	// unreachable if the peer couldn't be reached.
 	Reason string `json:"reason,omitempty"`
 	// Permanent says that asking this target again would not help.
 	Permanent bool `json:"permanent,omitempty"`
+	// Unsent says that the target has certainly got no byte of the run, in any attempt.
+	Unsent bool `json:"unsent,omitempty"`
 }
 
 // ReasonBudgetReserved is the Reason of a Refusal for which only the buyer's own reservations are to blame.
@@ -143,7 +151,7 @@ func (f *Forwarding) Placement() Placement {
 	t := f.Target()
 	p := Placement{
 		StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, Phase: f.Phase, LastRefusal: f.LastRefusal, LateResult: f.Late,
-		Path: f.path(), Priced: t.Terms.Priced(),
+		Path: f.path(), Priced: t.Terms.Priced(), PassedOver: f.PassedOver(),
 	}
 	if f.Phase == Offered || f.Phase == Accepted {
 		p.RedactedBy = new(f.RedactedBy())

@@ -220,6 +220,8 @@ type Placement struct {
 	// was asked last did not take the run.
 	Phase       Phase    `json:"phase,omitempty"`
 	LastRefusal *Refusal `json:"last_refusal,omitempty"`
+	// PassedOver are the targets of the route that were passed over or left. Only the run's own tenant sees them.
+	PassedOver []PassedTarget `json:"passed_over,omitempty"`
 	// RedactedBy is the ruleset that redacted what the peer was sent, or "" if it was sent
 	// unredacted. It is nil unless the phase is offered or accepted.
 	RedactedBy *string `json:"redacted_by,omitempty"`

@@ -43,16 +43,11 @@ const (
 	VerdictGrantLimit       VerdictCode = "grant_limit"
 )
 
-// The reasons for passing over a target that can take runs. Only a PassedTarget has them.
+// The reasons for passing over or leaving a target that can take runs. Only a PassedTarget has them.
 const (
 	PassedAvoided VerdictCode = "avoided"
 	PassedBusy    VerdictCode = "busy"
+	PassedMoved   VerdictCode = "conversation_moved"
+	PassedLost    VerdictCode = "lost"
+	PassedFailed  VerdictCode = "failed"
 )
-
-// PassedTarget is a target that the weights of a run's route put before the chosen one.
-type PassedTarget struct {
-	// Name is local, ORG, NODE or ORG/NODE, as in the route. Organization is "" for this cluster.
-	Name, Organization string
-	// Verdict says why the target was passed over.
-	Verdict Verdict
-}

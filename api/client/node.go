@@ -219,6 +219,9 @@ type AuditFilter struct {
 	Newest bool
 	// PrincipalID is who has acted.
 	PrincipalID string
+	// Peer is another organisation. It selects the records of the runs that were offered to that
+	// organisation, and of what it has done here.
+	Peer string
 }
 
 // AuditRetention is how long the records of a chain are kept.
@@ -252,6 +255,7 @@ func (c *Client) Audit(f AuditFilter) *List[AuditRecord] {
 	set(q, "tenant_id", f.TenantID)
 	set(q, "action", f.Action)
 	set(q, "principal_id", f.PrincipalID)
+	set(q, "peer", f.Peer)
 	set(q, "from", stamp(f.From))
 	set(q, "to", stamp(f.To))
 	if f.Newest {

@@ -275,6 +275,9 @@ type Placement struct {
 	// that stays in its cluster. LastRefusal is why the last peer that was asked did not take it.
 	Phase       string   `json:"phase"`
 	LastRefusal *Refusal `json:"last_refusal"`
+	// PassedOver is set if the run has passed over or left targets of its route. It is a pointer so that
+	// Placement stays comparable.
+	PassedOver *[]PassedTarget `json:"passed_over"`
 	// Priced says that the run has an offer's price, which is then its cost.
 	Priced bool `json:"priced"`
 	// Path is set for a run that a partner passes on. It is a pointer so that Placement stays comparable.
@@ -311,6 +314,8 @@ type Refusal struct {
 	Reason string `json:"reason,omitempty"`
 	// ResetsAt is when the grant's budget has room again, if that is why.
 	ResetsAt *time.Time `json:"resets_at,omitempty"`
+	// Unsent says that the peer has certainly got no byte of the run.
+	Unsent bool `json:"unsent,omitempty"`
 }
 
 // CreateRun creates a run of an agent. It can be retried safely: without Call.IdempotencyKey, it generates a key.

@@ -22,7 +22,7 @@ var orders = []order{
 		".", "cellformat",
 	}},
 	{"agent/run", []string{
-		".", "partner", "internal/state", "internal/note", "internal/byprincipal", "internal/partnerturn",
+		".", "partner", "internal/trail", "internal/state", "internal/note", "internal/byprincipal", "internal/partnerturn",
 		"placeholder", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
 		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
 	}},

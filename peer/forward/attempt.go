@@ -56,6 +56,7 @@ func (r *relay) trySend(prepared *content) error {
 
 	began := time.Now()
 	answer, err := r.forward(peer, body)
+	r.transmitted = r.transmitted || err == nil || !r.f.o.Wire.Unsent(err)
 	r.upload.endTurn(err)
 	r.liveness.recordResult(peer.StackID, err)
 
@@ -80,7 +81,7 @@ func (r *relay) checkTarget() (*registry.Peer, error) {
 
 	switch {
 	case lost && r.delivery == notDelivered && len(r.upload.files) > 0: // it takes no run before it has the files
-		return nil, r.withdraw(target.StackID, "The peer stopped responding during the upload of the run's files.")
+		return nil, r.withdrawUnreachable(target.StackID, "The peer stopped responding during the upload of the run's files.")
 
 	case lost:
 		return nil, r.giveUp(nil)
@@ -93,7 +94,7 @@ func (r *relay) checkTarget() (*registry.Peer, error) {
 		return nil, r.idle(changed, longPause)
 
 	case !reachable:
-		return nil, r.withdraw(target.StackID, "None of the peer's nodes can be reached.")
+		return nil, r.withdrawUnreachable(target.StackID, unreachableMessage)
 	}
 
 	return &peer, nil
@@ -247,7 +248,7 @@ func (r *relay) handleNoResponse(peer *registry.Peer, began time.Time, err error
 		}
 
 		r.f.observe(r.run.Target().Organization, "unreachable", began)
-		return r.withdraw(peer.StackID, fmt.Sprintf("The peer could not be reached at %s.", carrier.Describe(peer.Address)))
+		return r.withdrawUnreachable(peer.StackID, fmt.Sprintf("The peer could not be reached at %s.", carrier.Describe(peer.Address)))
 	}
 
 	return r.pauseBeforeResend(peer, err)

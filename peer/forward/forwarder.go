@@ -23,7 +23,7 @@ import (
 type Runs interface {
 	LoadForward(ctx context.Context, l run.Lease) (*outbound.Forward, error)
 	Screen(ctx context.Context, l run.Lease) (failed bool, err error)
-	Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string) error
+	Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string, skipped ...run.PassedTarget) error
 	Withdraw(ctx context.Context, l run.Lease, attempt uint64, why run.Refusal) error
 	Relay(ctx context.Context, r outbound.Relay) (last uint64, err error)
 	GiveUp(ctx context.Context, l run.Lease, attempt uint64, failure *fault.Error) error

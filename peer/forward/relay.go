@@ -40,6 +40,8 @@ type relay struct {
 	liveness liveness
 	upload   upload
 
+	// transmitted says that a request of the current attempt may have left this cluster.
+	transmitted bool
 	// tries counts the requests since the run last made progress.
 	tries int
 	// unavailableNodes are the target's nodes that could not take the current attempt.
@@ -305,7 +307,8 @@ func (r *relay) beginAttempt(target int, stackID string) error {
 	}
 
 	offerID := id.New(id.Event)
-	err := r.store(func() error { return r.f.o.Runs.Offer(r.ctx, r.lease, target, stackID, offerID) })
+	skipped := r.skipped(target)
+	err := r.store(func() error { return r.f.o.Runs.Offer(r.ctx, r.lease, target, stackID, offerID, skipped...) })
 	if quota.OnlyReserved(err) { // a cheaper target may fit first
 		r.run.Next = (target + 1) % len(r.run.Targets)
 	}
@@ -318,6 +321,7 @@ func (r *relay) beginAttempt(target int, stackID string) error {
 	}
 
 	r.delivery = notDelivered
+	r.transmitted = false
 	r.unavailableNodes = nil
 	r.upload.failedPieces = 0
 	r.liveness.reset()

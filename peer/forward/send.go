@@ -63,6 +63,13 @@ func (r *relay) withdraw(stackID, message string) error {
 	return r.withdrawAndPause(run.Refusal{StackID: stackID, Code: fault.Unavailable, Message: message})
 }
 
+const unreachableMessage = "None of the peer's nodes can be reached."
+
+// withdrawUnreachable is withdraw for a target that doesn't respond.
+func (r *relay) withdrawUnreachable(stackID, message string) error {
+	return r.withdrawAndPause(run.Refusal{StackID: stackID, Code: fault.Unavailable, Reason: string(run.VerdictUnreachable), Message: message})
+}
+
 // withdrawAndPause records a refusal, and backs off before the next attempt.
 func (r *relay) withdrawAndPause(why run.Refusal) error {
 	if err := r.recordRefusal(why); err != nil {
@@ -95,6 +102,7 @@ func (r *relay) recordRefusal(why run.Refusal) error {
 	r.returnTicket()
 
 	why.Organization = r.run.Target().Organization
+	why.Unsent = r.delivery == notDelivered && !r.transmitted
 	r.log().Info("failed to forward run to peer",
 		zap.String("organization", why.Organization), zap.String("peer_stack_id", why.StackID),
 		zap.String("code", string(why.Code)), zap.String("reason", why.Message))

@@ -57,12 +57,12 @@ type counted struct {
 	offers, faults atomic.Int64
 }
 
-func (c *counted) Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string) error {
+func (c *counted) Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string, skipped ...run.PassedTarget) error {
 	c.offers.Add(1)
 	if c.faults.Add(-1) >= 0 {
 		return errors.New("something is broken")
 	}
-	return c.Runs.Offer(ctx, l, target, stackID, offerID)
+	return c.Runs.Offer(ctx, l, target, stackID, offerID, skipped...)
 }
 
 // asked is the session of the node that receives create requests; there is none until one is set.

@@ -72,5 +72,5 @@ func (p *Placer) unmet(a *run.Placing, routes []*Route) (list []registry.Peer) {
 
 // isUnknown reports whether a target may be one of Input.Unmet, which only a second decision gets.
 func isUnknown(t run.PassedTarget) bool {
-	return t.Verdict.Code == run.VerdictNotPaired || t.Verdict.Code == run.VerdictUnknownNode
+	return t.Code == run.VerdictNotPaired || t.Code == run.VerdictUnknownNode
 }

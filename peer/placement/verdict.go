@@ -131,11 +131,11 @@ func (d *decision) passedTargets() (passed []run.PassedTarget) {
 	slices.SortStableFunc(before, (*option).byWeight)
 
 	for _, o := range before {
-		target := run.PassedTarget{Name: o.via.Label(), Verdict: d.whyPassed(o)}
-		if !o.local {
-			target.Organization = o.Organization
+		why := d.whyPassed(o)
+		target := run.PassedTarget{Organization: o.Organization, SellerTenantID: o.via.SellerTenantID, Code: why.Code, Message: why.Message}
+		if !slices.ContainsFunc(passed, target.SameTarget) {
+			passed = append(passed, target)
 		}
-		passed = append(passed, target)
 	}
 	return passed
 }

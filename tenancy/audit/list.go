@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -19,6 +20,10 @@ type Filter struct {
 	RunID    string    // in the details
 	// Principal is who has acted.
 	Principal string
+	// Organization selects the records whose details name that organisation, and the records of requests from
+	// one of TrustDomains, which are its own.
+	Organization string
+	TrustDomains []string
 	// After continues the list after the record with that sequence number: towards newer records, or older ones if Newest is set.
 	After uint64
 	// Newest lists the newest records first.
@@ -90,11 +95,14 @@ func sequenceOf(key string) (n uint64) {
 }
 
 func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
-	// These two checks avoid decoding most records.
+	// These checks avoid decoding most records.
 	if f.Action != "" && !bytes.Contains(raw, []byte(f.Action)) || !bytes.Contains(raw, []byte(f.RunID)) {
 		return rec, false, nil
 	}
 	if id.Valid(f.Principal) && !bytes.Contains(raw, []byte(f.Principal)) { // JSON doesn't escape an id
+		return rec, false, nil
+	}
+	if f.Organization != "" && !bytes.Contains(raw, []byte(`"organization":`)) && !bytes.Contains(raw, []byte(`"peer":`)) {
 		return rec, false, nil
 	}
 	if at, ok := timeOf(raw); ok && !f.spans(at) {
@@ -107,6 +115,9 @@ func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
 		return rec, false, nil
 	}
 	if f.Principal != "" && rec.Principal != f.Principal {
+		return rec, false, nil
+	}
+	if f.Organization != "" && rec.Details["organization"] != f.Organization && !slices.Contains(f.TrustDomains, rec.Peer) {
 		return rec, false, nil
 	}
 	if f.Action == "" || rec.Action == f.Action {

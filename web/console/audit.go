@@ -20,7 +20,7 @@ const (
 // auditView is the view of audit.html.
 type auditView struct {
 	// The filter. From and To are UTC days, and both are included.
-	Action, Principal, From, To string
+	Action, Principal, Peer, From, To string
 
 	Records     []auditLine
 	First, Next string // the addresses of other pages of the list
@@ -34,12 +34,6 @@ type auditLine struct {
 	exists func(section, objectID string) bool
 }
 
-// Reason is why a request was refused, as far as the record says.
-func (l auditLine) Reason() string {
-	reason, _ := l.Details["reason"].(string)
-	return reason
-}
-
 // Page is the address of what the record is about; "" if it has no page.
 func (l auditLine) Page() string {
 	kind, id, _ := strings.Cut(l.Resource, "/")
@@ -49,7 +43,8 @@ func (l auditLine) Page() string {
 	}
 
 	// A refused request may name a run that never existed.
-	if l.Outcome != "ok" || !l.exists(part, id) {
+	existed := l.Outcome == "ok" || strings.HasPrefix(l.Action, "run.")
+	if !existed || !l.exists(part, id) {
 		return ""
 	}
 	return ui.Path(part, id)
@@ -66,7 +61,7 @@ type verdict struct {
 func (q *request) showAudit() error {
 	v := auditView{
 		Action: strings.TrimSpace(q.query("action")), Principal: strings.TrimSpace(q.query("principal")),
-		From: q.query("from"), To: q.query("to"),
+		Peer: strings.TrimSpace(q.query("peer")), From: q.query("from"), To: q.query("to"),
 	}
 	cursor := q.query("cursor")
 
@@ -82,7 +77,7 @@ func (q *request) showAudit() error {
 	}
 	address := func(name, value string) string {
 		query := url.Values{name: {value}}
-		for field, text := range map[string]string{"action": v.Action, "principal": v.Principal, "from": v.From, "to": v.To} {
+		for field, text := range map[string]string{"action": v.Action, "principal": v.Principal, "peer": v.Peer, "from": v.From, "to": v.To} {
 			if text != "" {
 				query.Set(field, text)
 			}
@@ -108,7 +103,7 @@ func (q *request) showAudit() error {
 
 // readAudit reads a page of the records that the view's filter selects.
 func (q *request) readAudit(v *auditView, cursor string) (_ *client.Page[client.AuditRecord], err error) {
-	filter := client.AuditFilter{Action: v.Action, PrincipalID: v.Principal, Newest: true}
+	filter := client.AuditFilter{Action: v.Action, PrincipalID: v.Principal, Peer: v.Peer, Newest: true}
 	if filter.From, err = startOfDay("from", "The first day", v.From); err != nil {
 		return nil, err
 	}

@@ -72,7 +72,9 @@ func (c *Commands) awaitBudget(tx storage.Tx, st *state.State, f *run.Forwarding
 	}
 
 	f.OfferID = eventID // so that a retry of the command is recognised
-	recordRefusal(f, reservedAt(f.Target(), why))
+	refusal := reservedAt(f.Target(), why)
+	refusal.Unsent = true
+	recordRefusal(tx, f, refusal)
 	return c.proceed(tx, st, f, eventID)
 }
 

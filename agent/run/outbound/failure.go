@@ -83,7 +83,7 @@ func replaceFailed(tx storage.Tx, st *state.State, f *run.Forwarding, a *failure
 	}
 
 	why := history.DecodePayload[payload.RunFailed](&v).Error
-	runID, err := replace(tx, st, f, a.Replacement, a.SeedID)
+	runID, err := replace(tx, st, f, a.Replacement, runFailed, a.SeedID)
 
 	obstacle, blocked := errors.AsType[run.Obstacle](err)
 	switch {
@@ -225,7 +225,7 @@ func evalAbandon(tx storage.Tx, a abandonArgs) (none struct{}, err error) {
 			return err
 		}
 
-		runID, err := replace(tx, st, f, a.Replacement, a.EventID)
+		runID, err := replace(tx, st, f, a.Replacement, modelFailed, a.EventID)
 		if _, blocked := errors.AsType[run.Obstacle](err); blocked {
 			return kept // which discards the writes
 		}

@@ -71,7 +71,10 @@ func (a *Relay) apply(tx storage.Tx, failure *failureArgs) (last uint64, err err
 			}
 		}
 		if f.Phase == run.Offered {
-			if f.Phase = run.Accepted; f.Sent != nil {
+			if err := markAccepted(tx, st, f); err != nil {
+				return err
+			}
+			if f.Sent != nil {
 				f.Sent.Input = a.Input
 			}
 			if err := st.SaveForwarding(tx, f); err != nil {
@@ -357,8 +360,8 @@ func (in *ingest) add(r *ingested, sequence uint64, received []byte) (Verdict, e
 		placeholder.SaveReceived(in.tx, r.st.Keys, sequence, received)
 	}
 
-	r.touched, r.fwd.Phase, r.fwd.Pushed = true, run.Accepted, sequence
-	return Verdict{}, nil
+	r.touched, r.fwd.Pushed = true, sequence
+	return Verdict{}, markAccepted(in.tx, r.st, r.fwd)
 }
 
 // completedLate reports whether v completes the run too late to count. Its relay or the leader's deadline task then ends the run

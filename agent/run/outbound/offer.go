@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/internal/trail"
 	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
@@ -58,6 +59,10 @@ const maxOffers = MaxPrefix - 8
 // recordOffer records that the run is about to be sent to the current target, in the journal too unless the last such event says the same.
 // f is not saved.
 func recordOffer(tx storage.Tx, f *run.Forwarding, st *state.State, offerID string) error {
+	if err := auditMove(tx, st, f, (*trail.Run).RecordOffer); err != nil {
+		return err
+	}
+
 	t := f.Target()
 	to := t.Organization + "/" + t.StackID
 	if ruleset := f.RedactedBy(); ruleset != "" { // the ruleset may be edited between two offers
@@ -130,6 +135,8 @@ type offerArgs struct {
 	Values *placeholder.Table `json:"values,omitempty"`
 	// ClusterID is this cluster's, which a restore may have changed since the run was created.
 	ClusterID string `json:"cluster_id,omitempty"`
+	// Skipped says why the targets before this one aren't asked.
+	Skipped []run.PassedTarget `json:"skipped,omitempty"`
 }
 
 // evalOffer records that a run is about to be sent to a target, or queues the run here if this cluster is the target. A retry is
@@ -141,6 +148,9 @@ func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err err
 		}
 		if f.Phase != run.Held || a.Target < 0 || a.Target >= len(f.Targets) {
 			return errPhase(f)
+		}
+		if len(a.Skipped) > 0 && trail.Enabled(tx) {
+			f.Skipped = run.WithPassed(f.Skipped, a.Skipped...)
 		}
 		if f.Next = a.Target; f.Target().Local {
 			return c.proceed(tx, st, f, a.EventID)
@@ -197,7 +207,7 @@ func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, e
 		}
 		f.Phase, f.Sent = run.Held, nil
 		st.WithdrawOffer()
-		left := recordRefusal(f, a.Why)
+		left := recordRefusal(tx, f, a.Why)
 		if canceled := st.CancelMS != 0; !canceled && left && tx.Now().UnixMilli() < st.DeadlineMS {
 			return c.proceed(tx, st, f, a.EventID)
 		} else if err := st.SaveForwarding(tx, f); err != nil {
@@ -231,7 +241,7 @@ func (c *Commands) proceed(tx storage.Tx, st *state.State, f *run.Forwarding, ev
 			return err
 		}
 		why := fault.Of(err)
-		left = recordRefusal(f, run.Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true})
+		left = recordRefusal(tx, f, refusedHere(t, why))
 	}
 	if err := st.SaveForwarding(tx, f); err != nil {
 		return err
@@ -281,6 +291,7 @@ func (c *Commands) executeHere(tx storage.Tx, st *state.State, f *run.Forwarding
 	st.PersonWaitMS = max(st.PersonWaitMS, args.PersonWaitMS)
 	st.DeadlineMS, st.MaxWaitMS = st.DeadlineMS+waited, st.MaxWaitMS+waited
 	rec.Options, rec.DeadlineMS = &options, st.DeadlineMS
+	rec.Route = localRoute(tx, f)
 	raw, err := storage.Encode(rec)
 	if err != nil {
 		return err
@@ -296,6 +307,9 @@ func (c *Commands) executeHere(tx storage.Tx, st *state.State, f *run.Forwarding
 		if session, err = queue.CurrentSession(tx, wanted); err != nil {
 			return err
 		}
+	}
+	if err := auditMove(tx, st, f, (*trail.Run).RecordReturn); err != nil {
+		return err
 	}
 	tx.Delete(st.ForwardKey())
 	st.TakeBack()
@@ -342,7 +356,11 @@ func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
 
 // recordRefusal records why the current target does not take the run, and moves on to the next one that has not permanently refused. It
 // returns false if there is none. After a temporary refusal, only the relay moves on to a higher tier.
-func recordRefusal(f *run.Forwarding, why run.Refusal) bool {
+func recordRefusal(r storage.Reader, f *run.Forwarding, why run.Refusal) bool {
+	earlier, refusedBefore := f.Refusals[f.Next]
+	sentBefore := refusedBefore && !earlier.Unsent
+	why.Unsent = why.Unsent && !sentBefore && trail.Enabled(r)
+
 	if f.Refusals == nil {
 		f.Refusals = make(map[int]run.Refusal)
 	}
@@ -357,6 +375,11 @@ func recordRefusal(f *run.Forwarding, why run.Refusal) bool {
 		}
 	}
 	return false
+}
+
+// refusedHere returns the permanent refusal of a target that this cluster has ruled out itself.
+func refusedHere(t *run.Target, why *fault.Error) run.Refusal {
+	return run.Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true, Unsent: true}
 }
 
 // errNotTaken says that nobody took the run before its deadline.
@@ -395,7 +418,12 @@ func errRefused(f *run.Forwarding) *fault.Error {
 	return withRefusals(f, e.With("peer", last.Organization))
 }
 
+// withRefusals adds each target's last refusal to the error of a run, unless the run's buyer would read them.
 func withRefusals(f *run.Forwarding, e *fault.Error) *fault.Error {
+	if len(f.Via) > 0 {
+		return e
+	}
+
 	var list []run.Refusal
 	for i := range f.Targets {
 		if r, ok := f.Refusals[i]; ok {

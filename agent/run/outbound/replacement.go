@@ -41,7 +41,7 @@ func endLost(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacemen
 		return err
 	}
 
-	runID, err := replace(tx, st, f, plan, eventID)
+	runID, err := replace(tx, st, f, plan, peerLost, eventID)
 	if o, ok := errors.AsType[run.Obstacle](err); ok {
 		why.Message += notReplaced(o)
 		return st.EndFailed(tx, eventID, why.With("not_replaced", string(o)))
@@ -65,9 +65,9 @@ func replacedBy(runID string) string {
 
 // replace creates and records the replacement of a run, whose id it derives from seedID. If the error is
 // an obstacle, nothing has been written.
-func replace(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacementPlan, seedID string) (runID string, err error) {
+func replace(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacementPlan, why cause, seedID string) (runID string, err error) {
 	runID = id.Derive(id.Run, seedID, 0)
-	err = storage.Attempt(tx, func() error { return replaceRun(tx, st, f, plan, runID) })
+	err = storage.Attempt(tx, func() error { return replaceRun(tx, st, f, plan, why, runID) })
 	if state.Unreadable(err) { // the run has to end all the same
 		err = run.ObstacleRefused
 	}
@@ -87,7 +87,7 @@ func replace(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacemen
 
 // replaceRun creates the run that takes the place of st, which is about to fail. The error is an
 // obstacle if there may be none; the caller then has to undo the writes.
-func replaceRun(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacementPlan, runID string) error {
+func replaceRun(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacementPlan, why cause, runID string) error {
 	rec, err := state.ReadRecord(tx, st.Keys)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func replaceRun(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replace
 	options := *rec.Options
 	options.TimeoutMS = left.DeadlineMS - tx.Now().UnixMilli()
 	options.MaxWaitMS = min(options.MaxWaitMS, left.HardDeadline()-left.DeadlineMS)
-	next := remainingTargets(f, plan)
+	next := remainingTargets(f, plan, leftExecutor(f, why))
 	switch {
 	case st.Remote.FromPeer() || rec.Origin != "":
 		return run.ObstacleNotOrigin
@@ -430,7 +430,7 @@ func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forw
 		return nil, run.ObstacleNoTarget
 	}
 
-	next := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
+	next := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact, Skipped: placed.Passed}
 	if placed.Local {
 		next.Targets = []run.Target{{Local: true, Organization: s.org, StackID: placed.StackID}}
 	}
@@ -440,8 +440,8 @@ func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forw
 }
 
 // remainingTargets returns the forwarding of a replacement: that of the plan, without the targets that were
-// lost or have refused for good. Without a plan, it keeps the targets.
-func remainingTargets(f *run.Forwarding, plan *replacementPlan) *run.Forwarding {
+// lost or have refused for good. Without a plan, it keeps the targets. left says why the executor is left.
+func remainingTargets(f *run.Forwarding, plan *replacementPlan, left run.PassedTarget) *run.Forwarding {
 	next := run.Forwarding{Targets: f.Targets, RouteID: f.RouteID, Redact: f.Redact, Salt: nextSalt(f), ClusterID: f.ClusterID}
 	if plan != nil && plan.Next != nil {
 		next = *plan.Next
@@ -457,6 +457,7 @@ func remainingTargets(f *run.Forwarding, plan *replacementPlan) *run.Forwarding 
 		return slices.Contains(excluded, t.ClusterKey()) || !former && f.Failover.Restrictions == nil
 	})
 	keepWithholding(f, next.Targets)
+	next.Skipped = skippedByReplacement(f, plan, left)
 	next.Given, next.Hops, next.Subcontracts = f.Given, f.Hops, f.Subcontracts
 	next.KeepsDeadline = f.KeepsDeadline || f.AdoptedMS > 0
 	next.Failover = &run.Failover{

@@ -54,7 +54,7 @@ func NewScreener(o ScreenerOptions) *Screener {
 
 // PlanForwarding returns the forwarding of a new run that has been placed at other organisations.
 func (s *Screener) PlanForwarding(c *run.Constraints, asked *run.Placing, placed *run.Placed) *run.Forwarding {
-	f := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
+	f := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact, Skipped: placed.Passed}
 	prepareReceipts(f, s.clusterID)
 	if placed.Replace || placed.ReplaceFailed {
 		f.Failover = &run.Failover{

@@ -241,8 +241,8 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 
 // Offer records that a run is about to be sent to the target with this index, at its node stackID ("" for the one that the target
 // names). Send nothing before Offer has returned. Retrying with the same offerID is harmless. If the tenant's policy
-// doesn't let the run leave, Offer fails the run instead.
-func (s *Service) Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string) error {
+// doesn't let the run leave, Offer fails the run instead. skipped says why the targets before this one aren't asked.
+func (s *Service) Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string, skipped ...run.PassedTarget) error {
 	how, failed, err := s.screenHeld(ctx, l, target)
 	if err != nil || failed {
 		return err
@@ -250,7 +250,7 @@ func (s *Service) Offer(ctx context.Context, l run.Lease, target int, stackID, o
 
 	args := offerArgs{
 		Lease: l, EventID: offerID, Target: target, StackID: stackID, ClusterID: s.clusterID,
-		Redaction: how.redaction, Values: how.values,
+		Redaction: how.redaction, Values: how.values, Skipped: skipped,
 	}
 	_, _, err = s.commands.offer.Do(ctx, s.store, "", args)
 	return err

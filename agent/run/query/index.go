@@ -32,7 +32,7 @@ func onAll(r storage.Reader, lists []list, entry string) (next string, err error
 // labelList returns the index of the runs with a label. Old runs are only in that of the spelling which they were
 // given.
 func labelList(tenantID, key, value string) list {
-	prefixes := append(state.LabelKeys(tenantID, key, value), state.LabelPrefix(tenantID, norm.NFD.String(key), norm.NFD.String(value)))
+	prefixes := append(LabelKeys(tenantID, key, value), state.LabelPrefix(tenantID, norm.NFD.String(key), norm.NFD.String(value)))
 	slices.Sort(prefixes)
 	return listOf(slices.Compact(prefixes)...)
 }

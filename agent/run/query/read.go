@@ -80,6 +80,7 @@ func (s *Service) GetForPeer(ctx context.Context, r storage.Read, tenantID, runI
 		out.ReceiptID = ""                                           // it may be that of a further hop
 		out.Bounds = run.Bounds{}                                    // they include those of our grant
 		out.PrincipalID, out.PrincipalName, out.ApproverNames = "", "", nil
+		out.Placement.HideTargets()
 	}
 	if err == nil && out.Waiting != nil && out.Waiting.For == run.ForCall {
 		err = s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(v storage.Snapshot) error {
@@ -168,6 +169,7 @@ func assemble(r storage.Reader, st *state.State, rec *state.Record, req *run.Req
 	if st.StackID != "" {
 		out.Placement.StackID = st.StackID
 	}
+	out.Placement.SetLocalRoute(rec.Route)
 	if st.Remote.Crosses() {
 		if err := addCrossings(r, out, st); err != nil {
 			return nil, err

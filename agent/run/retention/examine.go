@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -200,7 +201,7 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.
 	one.Lists = []string{state.AgentPrefix(s.tenantID, st.AgentID), state.StatusPrefix(s.tenantID, st.Status)}
 	one.Lists = append(one.Lists, byprincipal.Prefix(s.tenantID, rec.Auth.Principal.ID))
 	for name, value := range rec.Request.Context.Labels {
-		one.Lists = append(one.Lists, state.LabelKeys(s.tenantID, name, value)...)
+		one.Lists = append(one.Lists, query.LabelKeys(s.tenantID, name, value)...)
 	}
 	if user := rec.Request.Context.UserID; user != "" {
 		one.Lists = append(one.Lists, state.UserPrefix(s.tenantID, user))

@@ -167,6 +167,8 @@ func (s *Service) newRun(a *CreateArgs, d *created, req *run.Request) *run.Run {
 	} else if place.StackID == "" {
 		place.StackID = s.stackID
 	}
+	place.SetLocalRoute(a.Route)
+
 	r := &run.Run{
 		TenantID: a.TenantID, AgentID: a.AgentID, ID: a.RunID, Status: run.Queued,
 		CreatedAt: state.TimeOf(d.CreatedMS), Deadline: state.TimeOf(d.DeadlineMS), EventsURL: query.EventsURL(a.RunID),
@@ -186,7 +188,7 @@ func (s *Service) newRun(a *CreateArgs, d *created, req *run.Request) *run.Run {
 // ContextIndexes returns the key prefixes of the indexes by label and by user that list a run with c.
 func ContextIndexes(c *run.Context, tenantID string) (prefixes []string) {
 	for key, value := range c.Labels {
-		prefixes = append(prefixes, state.ComposedLabelPrefix(tenantID, key, value))
+		prefixes = append(prefixes, query.ComposedLabelPrefix(tenantID, key, value))
 	}
 	if c.UserID != "" {
 		prefixes = append(prefixes, state.UserPrefix(tenantID, c.UserID))

@@ -3,7 +3,7 @@ package service
 import (
 	"cmp"
 	"encoding/json"
-	"slices"
+	"fmt"
 	"strings"
 	"time"
 
@@ -14,11 +14,11 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/internal/trail"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -53,6 +53,8 @@ type CreateArgs struct {
 	Wanted string `json:"wanted,omitempty"`
 	// Forwarding, if set, says that the run goes to another organisation.
 	Forwarding *run.Forwarding `json:"away,omitempty"`
+	// Route is set if a route has placed the run in this cluster.
+	Route *run.LocalRoute `json:"route,omitempty"`
 	// Conversation is set if the run is a turn of one. CancelID is the id for the event that cancels the turn before, and Continues says that
 	// the run was placed as one that has earlier turns.
 	Conversation *run.Conversation `json:"conversation,omitempty"`
@@ -186,7 +188,8 @@ func (a *CreateArgs) NewState(tx storage.Tx, tenant *tenancy.Tenant, o *run.RunO
 
 // Write stores a new run, whose journal has been written, and gives it to whoever is to work on it.
 func (a *CreateArgs) Write(tx storage.Tx, st *state.State, o *run.RunOptions, peer Peer) error {
-	rec, err := state.EncodeRecord(st, o, a.Record)
+	a.dropUnsupported(tx)
+	rec, err := a.encodeRecord(st, o)
 	if err != nil {
 		return err
 	}
@@ -224,7 +227,7 @@ func (a *CreateArgs) Write(tx storage.Tx, st *state.State, o *run.RunOptions, pe
 	if a.isCheck() {
 		return deleteOldChecks(tx, a.TenantID)
 	}
-	return recordCreate(tx, a)
+	return recordCreate(tx, a, st)
 }
 
 // start forwards a new run, or leases or queues it in this cluster, unless it is parked.
@@ -367,33 +370,41 @@ func weight(planTier string) int {
 	return 1
 }
 
-// recordCreate writes the audit record of a run's creation: who created it, for which agent, when, under which policy and by
-// which route.
-func recordCreate(tx storage.Tx, a *CreateArgs) error {
-	details := map[string]any{"agent_id": a.AgentID, "route": "local"}
-	if a.Forwarding != nil {
-		details["route"] = a.Forwarding.RouteID
-		details["organization"] = a.Forwarding.Targets[0].Organization
+// encodeRecord completes a.Record with what the writer has decided, which it puts in front.
+func (a *CreateArgs) encodeRecord(st *state.State, o *run.RunOptions) ([]byte, error) {
+	head, err := json.Marshal(struct {
+		CreatedMS  int64           `json:"created_ms"`
+		DeadlineMS int64           `json:"deadline_ms"`
+		Options    *run.RunOptions `json:"options"`
+		Route      *run.LocalRoute `json:"route,omitempty"`
+	}{st.CreatedMS, st.DeadlineMS, o, a.Route})
+	if err != nil {
+		return nil, fmt.Errorf("run: failed to encode record: %w", err)
 	}
-	if a.Candidate != nil {
-		details["candidate"] = true
+	head[len(head)-1] = ','
+	return append(head, a.Record[1:]...), nil
+}
+
+// dropUnsupported removes the targets that were passed over, unless all members would keep them.
+func (a *CreateArgs) dropUnsupported(r storage.Reader) {
+	skips := a.Forwarding != nil && len(a.Forwarding.Skipped) > 0
+	if skips && !trail.Enabled(r) {
+		a.Forwarding.Skipped = nil
 	}
-	p := &a.PolicyContext
-	for _, d := range [...]struct{ name, value string }{
-		{"data_classification", p.DataClassification}, {"region", p.Region}, {"purpose", p.Purpose}, {"replay_of", a.ReplayOf}, {"resume_of", a.ResumeOf},
-	} {
-		if d.value != "" {
-			details[d.name] = d.value
-		}
+	if a.Route != nil && !trail.Enabled(r) {
+		a.Route = nil
 	}
-	if len(p.ConsentTags) > 0 {
-		details["consent_tags"] = slices.Clone(p.ConsentTags)
+}
+
+// recordCreate writes the audit record of a run's creation.
+func recordCreate(tx storage.Tx, a *CreateArgs, st *state.State) error {
+	subject := trail.Run{
+		TenantID: a.TenantID, RunID: a.RunID, AgentID: a.AgentID, ParentID: st.ParentID, PreviousID: st.Previous,
+		Principal: a.Principal, CorrelationID: a.CorrelationID, Policy: a.PolicyContext, FileIDs: a.Files,
 	}
-	_, err := audit.Append(tx, audit.Record{
-		TenantID: a.TenantID, Principal: a.Principal, Action: "run.create", Resource: "run/" + a.RunID, Outcome: "ok",
-		CorrelationID: a.CorrelationID, Peer: a.Peer, Details: details,
+	return subject.RecordCreation(tx, &trail.Creation{
+		From: a.Peer, ReplayOf: a.ReplayOf, ResumeOf: a.ResumeOf, Candidate: a.Candidate != nil, Forwarding: a.Forwarding,
 	})
-	return err
 }
 
 // checkKept is how long a check's run is kept at least.

@@ -33,7 +33,7 @@ func NewPlacing(by *tenancy.Auth, agentID string, req *run.Request) (run.Placing
 
 // Place asks the Placer where a run goes, and sets a.Forwarding if that is another organisation.
 func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, req *run.Request, meta *run.Meta, fresh bool) error {
-	a.Forwarding, a.OfferID = nil, ""
+	a.Forwarding, a.Route, a.OfferID = nil, nil, ""
 	switch {
 	case s.placer == nil || a.isCheck() || a.ReplayOf != "": // a replay whose input no longer fits is a failed run
 		return nil
@@ -69,6 +69,9 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 	}
 	if placed.Local || len(placed.Targets) == 0 {
 		a.Wanted = placed.StackID
+		if placed.RouteID != "" {
+			a.Route = &run.LocalRoute{RouteID: placed.RouteID, PassedOver: placed.Passed}
+		}
 		return nil
 	}
 	a.Forwarding = s.screener.PlanForwarding(&meta.Constraints, &asked, placed)

@@ -4033,6 +4033,10 @@ paths:
           in: query
           description: Only records of this principal.
           schema: {type: string}
+        - name: peer
+          in: query
+          description: Only records of the runs that were offered to this organisation, and of what it has done here.
+          schema: {type: string}
         - name: order
           in: query
           description: "`asc` is the oldest first."
@@ -7262,7 +7266,19 @@ components:
               organization: {type: string}
               stack_id: {type: string}
         forwarded_from: {type: string, description: The organisation that forwarded it here.}
-        route_id: {type: string, description: The route that it was sent by.}
+        route_id: {type: string, description: "The route that has placed it, at a peer or in this cluster."}
+        passed_over:
+          type: array
+          description: The targets that the route prefers, and that were passed over or left. The organisation that a run came from doesn't get them.
+          items:
+            type: object
+            required: [organization, code, message, sent]
+            properties:
+              organization: {type: string}
+              seller_tenant_id: {type: string, description: Set if the target is another tenant of this cluster.}
+              code: {type: string, description: "Why, such as `price_changed` or `unreachable`. More codes may come."}
+              message: {type: string}
+              sent: {type: boolean, description: "The target was sent the run's input, or may have been."}
         phase: {type: string, enum: [held, offered, accepted], description: "How far the forwarding has come: not yet asked, asked, taken."}
         last_refusal:
           type: object
@@ -7273,8 +7289,9 @@ components:
             stack_id: {type: string}
             code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
             message: {type: string}
-            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why; `ledger_stopped` or `not_countersigned` if the peer takes no priced runs because of their receipts."}
+            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why; `ledger_stopped` or `not_countersigned` if the peer takes no priced runs because of their receipts; `unreachable` if it could not be reached."}
             permanent: {type: boolean, description: Asking it again would not help.}
+            unsent: {type: boolean, description: It has certainly got no byte of the run.}
             resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
         late_result:
           type: object

@@ -226,6 +226,11 @@ func (o *org) tapFederation(h http.Handler) http.Handler {
 				caller.org = other
 			}
 		}
+		if tap := o.w.plan.onForward; tap != nil && strings.HasSuffix(r.URL.Path, ":forward") {
+			body, _ := io.ReadAll(r.Body) // the handler notices a broken body too
+			tap(o, body)
+			r.Body = tappedBody{bytes.NewReader(body), r.Body}
+		}
 		here.org.w.record(here, fmt.Appendln(nil, r.URL, r.Header))
 		r.Body = tappedBody{io.TeeReader(r.Body, here), r.Body}
 		h.ServeHTTP(tappedResponse{response, caller}, r)

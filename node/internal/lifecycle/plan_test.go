@@ -105,6 +105,9 @@ type plan struct {
 	names        []string // of the organisations, in place of orgNames
 	buyerWorkers int      // of each node of the first organisation; 0 is the default
 
+	// onForward gets the body of each request that forwards a run, before the organisation reads it.
+	onForward func(to *org, body []byte)
+
 	collector     string // the URL to which nodes send traces
 	tracedContent bool   // traces have prompts and the data of tools
 	plainCopy     bool   // nodes have a database, but no backfill

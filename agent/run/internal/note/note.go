@@ -3,6 +3,7 @@
 package note
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -117,7 +118,7 @@ func (k *Note) due(key string) string {
 // count updates the number of the peer's notes, as k is about to replace before. If there are too many, a note of a refusal or of an
 // end is kept briefly. A cancel is refused then: its origin repeats it, and the run is canceled when it has arrived.
 func (k *Note) count(tx storage.Tx, key string, before *Note) error {
-	had, err := state.ReadCount(tx, notesKey(key))
+	had, err := readCount(tx, notesKey(key))
 	if err != nil {
 		return err
 	}
@@ -171,7 +172,7 @@ func DeleteExpired(tx storage.Tx, limit int) (int, error) {
 		tx.Delete(state.NoteKeys + name)
 		if k.counted() {
 			var n int64
-			n, err = state.ReadCount(tx, notesKey(state.NoteKeys+name))
+			n, err = readCount(tx, notesKey(state.NoteKeys+name))
 			setNotes(tx, state.NoteKeys+name, n-1)
 		}
 	}
@@ -203,4 +204,16 @@ func (e *ExpectedFiles) discardExcept(tx storage.Tx, keep *ExpectedFiles) error 
 		}
 	}
 	return nil
+}
+
+// readCount reads a counter, which is 0 if there is none.
+func readCount(r storage.Reader, key string) (n int64, err error) {
+	raw, err := r.Get(key)
+	if err == nil && raw != nil {
+		_, err = fmt.Sscan(string(raw), &n)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("run: failed to read counter %s: %w", key, err)
+	}
+	return n, nil
 }

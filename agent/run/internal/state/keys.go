@@ -1,10 +1,7 @@
 package state
 
 import (
-	"fmt"
 	"strings"
-
-	"golang.org/x/text/unicode/norm"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
@@ -107,18 +104,6 @@ const (
 	NoteExpiryKeys = "inbound-due/" // followed by the Unix milliseconds from which a note's lifetime counts
 )
 
-// ReadCount reads a counter, which is 0 if there is none.
-func ReadCount(r storage.Reader, key string) (n int64, err error) {
-	raw, err := r.Get(key)
-	if err == nil && raw != nil {
-		_, err = fmt.Sscan(string(raw), &n)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("run: failed to read counter %s: %w", key, err)
-	}
-	return n, nil
-}
-
 // DeclareKeys declares the keys of runs that are not exported. Lists are ordered by {ms}, a Unix
 // time in milliseconds.
 func DeclareKeys(reg *storage.Registry) {
@@ -178,21 +163,6 @@ func DeclareKeys(reg *storage.Registry) {
 		NoteCountKeys+"{trust domain}/{cluster}",
 		NoteExpiryKeys+"{ms}/{trust domain}/{cluster}/{run}",
 	)
-}
-
-// ComposedLabelPrefix returns the key prefix of the index that a new run with this label is added to.
-func ComposedLabelPrefix(tenantID, key, value string) string {
-	return LabelPrefix(tenantID, norm.NFC.String(key), norm.NFC.String(value))
-}
-
-// LabelKeys returns the key prefixes of the indexes that may list a run with this label. An old run
-// may be listed under the spelling that it was given.
-func LabelKeys(tenantID, key, value string) []string {
-	given, composed := LabelPrefix(tenantID, key, value), ComposedLabelPrefix(tenantID, key, value)
-	if given == composed {
-		return []string{given}
-	}
-	return []string{composed, given}
 }
 
 // MaxScanned is how many entries of an index one read examines at most.

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/trail"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -39,20 +41,8 @@ type Record struct {
 	TriggerID string `json:"trigger_id,omitempty"`
 	// BacklogExempt is Meta.BacklogExempt.
 	BacklogExempt bool `json:"backlog_exempt,omitempty"`
-}
-
-// EncodeRecord completes an encoded record with the times and the options, which it puts in front.
-func EncodeRecord(st *State, o *run.RunOptions, rest json.RawMessage) ([]byte, error) {
-	head, err := json.Marshal(struct {
-		CreatedMS  int64           `json:"created_ms"`
-		DeadlineMS int64           `json:"deadline_ms"`
-		Options    *run.RunOptions `json:"options"`
-	}{st.CreatedMS, st.DeadlineMS, o})
-	if err != nil {
-		return nil, fmt.Errorf("run: failed to encode record: %w", err)
-	}
-	head[len(head)-1] = ','
-	return append(head, rest[1:]...), nil
+	// Route is set if a route has placed the run in this cluster.
+	Route *run.LocalRoute `json:"route,omitempty"`
 }
 
 // ReadRecord reads a run's record. The error is fault.NotFound if there is no such run.
@@ -77,4 +67,38 @@ func (rec *Record) DecodeRequest() (run.Request, error) {
 	}
 	req.Options, req.Given = *rec.Options, 0
 	return req, nil
+}
+
+// ReadTrail returns the run as its audit records describe it.
+func (st *State) ReadTrail(r storage.Reader) (*trail.Run, error) {
+	rec, err := ReadRecord(r, st.Keys)
+	if err != nil {
+		return nil, err
+	}
+	req, _ := rec.DecodeRequest() // a damaged request has no files that could be sent
+	return &trail.Run{
+		TenantID: st.TenantID, RunID: st.RunID, AgentID: st.AgentID, ParentID: st.ParentID, PreviousID: st.Previous,
+		Principal: rec.Auth.Principal.ID, CorrelationID: rec.CorrelationID, Policy: rec.Auth.PolicyContext, FileIDs: req.Input.FileIDs(),
+	}, nil
+}
+
+// auditEvent records a refusal in an event that this cluster writes, and the end of a forwarded run.
+func (st *State) auditEvent(tx storage.Tx, d *event.Draft) error {
+	endsForwarding := d.Type.Final() && st.Remote.ToPeer()
+	if !endsForwarding && !trail.MayRefuse(d) {
+		return nil
+	}
+
+	var f *run.Forwarding
+	subject, err := st.ReadTrail(tx)
+	if err == nil && endsForwarding {
+		f, err = ReadForwarding(tx, st.Keys)
+	}
+	if Unreadable(err) { // the run has to end all the same
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return subject.RecordEvent(tx, d, f)
 }

@@ -281,6 +281,9 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 	if err := st.NoteEffect(tx, d.Type, d.Payload); err != nil {
 		return err
 	}
+	if err := st.auditEvent(tx, d); err != nil {
+		return err
+	}
 	d, err := st.withEffects(d)
 	if err != nil {
 		return err

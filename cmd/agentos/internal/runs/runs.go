@@ -115,6 +115,9 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		if r.Placement.RouteID != "" {
 			t.Row("route", r.Placement.RouteID)
 		}
+		for _, target := range r.Placement.Passed() {
+			t.Row("passed over", a.QualifyCommands(target.String()))
+		}
 		if ruleset := r.Placement.RedactedBy; ruleset != nil {
 			t.Row("sent", redactionExposure(*ruleset))
 		}
@@ -123,9 +126,6 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		}
 		if r.Waiting != nil {
 			t.Row("waiting for", a.QualifyCommands(waitsFor(r)))
-			if no := r.Placement.LastRefusal; no != nil {
-				t.Row("last refusal", fmt.Sprintf("by %s: %s", no.Organization, no.Message))
-			}
 		}
 		for _, need := range childNeeds(r.Children) {
 			t.Row("waiting for", a.QualifyCommands(need))
@@ -359,6 +359,9 @@ unless you give --all. JSON output includes both.`,
 			} else if strings.Contains(f.ForwardedFrom, "/") {
 				return cli.UsageError("--buyer must be an organisation's name, without a tenant, or a customer's id")
 			}
+			if strings.Contains(f.Partner, "/") && !strings.HasPrefix(f.Partner, id.LocalPeerings+"/") {
+				return cli.UsageError("--partner must be an organisation's name, without a tenant, or a customer's id")
+			}
 			f.Labels, err = labelFlags(labels)
 			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From), cli.ParseTimeFlag("--until", until, &f.To))
 		},
@@ -369,7 +372,8 @@ unless you give --all. JSON output includes both.`,
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs whose context names this user; see --principal for their creator")
 	cmd.Flags().StringVar(&f.PrincipalID, "principal", "", "only runs that this principal has created, with their child runs")
 	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation or customer has sent here")
-	cli.AliasFlag(cmd.Flags(), "buyer", "partner") // as in receipts list
+	cmd.Flags().StringVar(&f.Partner, "partner", "", "only runs that were forwarded to this organisation, or that it has sent here")
+	cmd.MarkFlagsMutuallyExclusive("buyer", "partner")
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
 	cmd.Flags().StringVar(&since, "since", "",
 		"only runs created since this time or for this long, such as 2026-01-31, 2h or 7d (UTC unless it has an offset)")

@@ -52,7 +52,7 @@ func patienceFlag(cmd *cobra.Command, d *time.Duration) {
 // the last line.
 func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 	var final, replacement string
-	var withheld bool
+	var withheld, placed bool
 	received, stop := reportWaits(ctx, a, c, runID)
 	defer stop()
 	for f, err := range c.Follow(ctx, runID, 0) {
@@ -74,6 +74,11 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		if f.Event.Final() {
 			final, replacement = f.Event.Type, f.Event.ReplacedBy()
 			withheld = stepsWithheld(f.Event.Payload)
+		}
+		startsOrEnds := f.Event.Type == "agentos.run.started" || f.Event.Final()
+		if startsOrEnds && !placed && a.Output != "json" {
+			placed = true
+			reportPassedTargets(ctx, a, c, runID)
 		}
 		if a.Output == "json" {
 			err = a.PrintJSONLines(json.RawMessage(f.Data))
@@ -107,6 +112,19 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 			runID, strings.TrimPrefix(final, "agentos.run.")), hint)
 	}
 	return err
+}
+
+// reportPassedTargets says which targets a run has passed over or left. The journal doesn't have them,
+// because other organisations get it.
+func reportPassedTargets(ctx context.Context, a *cli.App, c *cli.Conn, runID string) {
+	r, err := c.Concurrent(nil).GetRun(ctx, runID)
+	if err != nil {
+		return // the stream reports its own error
+	}
+
+	for _, target := range r.Placement.Passed() {
+		fmt.Fprintln(a.Out, "passed over "+cli.Escape(a.QualifyCommands(target.String())))
+	}
 }
 
 // stepsWithheld reports whether the payload of a final event says that the seller withholds the

@@ -2,6 +2,7 @@ package tenants
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,6 +37,7 @@ func auditListCommand(a *cli.App) *cobra.Command {
 		Short: "List audit records of a tenant",
 		Example: `  agentos audit list --action run.create --from 2026-01-01T00:00:00Z
   agentos audit list --principal usr_ann --newest
+  agentos audit list --peer globex --all
   agentos audit list --all --lines > audit.jsonl`,
 		Args: cli.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
@@ -49,7 +51,8 @@ func auditListCommand(a *cli.App) *cobra.Command {
 				Heads:  []string{"record", "time", "principal", "action", "resource", "outcome", "correlation", "peer", "reason"},
 				Layout: cli.Layout{Optional: []string{"correlation", "peer", "record"}, Below: []string{"resource", "reason"}},
 				Row: func(t *cli.Table, r client.AuditRecord) {
-					t.Row(r.Sequence, cli.Cell(r.Time), r.Principal, r.Action, r.Resource, r.Outcome, r.CorrelationID, r.Peer, refusal(&r))
+					peer := cmp.Or(r.Peer, r.Organization())
+					t.Row(r.Sequence, cli.Cell(r.Time), r.Principal, r.Action, r.Resource, r.Outcome, r.CorrelationID, peer, reason(&r))
 				},
 			}
 			if oneALine {
@@ -61,6 +64,7 @@ func auditListCommand(a *cli.App) *cobra.Command {
 	p.AddFlags(cmd)
 	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as run.create")
 	cmd.Flags().StringVar(&f.PrincipalID, "principal", "", "only what this principal has done")
+	cmd.Flags().StringVar(&f.Peer, "peer", "", "only the runs that were offered to this organisation, and what it has done here")
 	cmd.Flags().StringVar(&from, "from", "", "only from this date or time on, such as 2026-12-01 (UTC unless it has an offset)")
 	cmd.Flags().StringVar(&to, "to", "", "only before this date or time")
 	cli.AliasFlag(cmd.Flags(), "from", "since")
@@ -70,13 +74,13 @@ func auditListCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// refusal returns why a request was refused and where it came from, as far as the record says.
-func refusal(r *client.AuditRecord) string {
-	reason, _ := r.Details["reason"].(string)
-	if source, ok := r.Details["source"].(string); ok && reason != "" {
-		reason += " (from " + source + ")"
+// reason returns what a record says about a run's way, or why a request was refused and where it came from.
+func reason(r *client.AuditRecord) string {
+	text := r.Summary()
+	if source, ok := r.Details["source"].(string); ok && text != "" {
+		text += " (from " + source + ")"
 	}
-	return reason
+	return text
 }
 
 // auditRole returns the role that reads the chain: a tenant's admin reads the tenant's own, a platform admin that of a tenant
