@@ -11,7 +11,7 @@ import (
 const notesTools = `"tool_ids":["tool.kv.put","tool.kv.get"]`
 
 // version22 adds a user's memory at an agent that names no owner, an agent that shares its memory, options that
-// are turned off, a tool with a key in its URL, and a run that has acted.
+// are turned off, a tool with a key in its URL, a run that has acted, and one that has passed over a target.
 func (w *fixtureWriter) version22() {
 	w.put(w.tenant, "/v1/agents/agt_diary", `{"agent":{`+notesTools+`}}`)
 	w.put(w.tenant, "/v1/agents/agt_sharing", `{"agent":{"memory_owner":"tenant",`+notesTools+`}}`)
@@ -31,6 +31,10 @@ func (w *fixtureWriter) version22() {
 		"config":{"url":"http://`+fixtureServer+`/sealed?api_key=`+sealedHeader+`"}}}`)
 	w.put(w.tenant, "/v1/agents/agt_keyed", `{"agent":{"tool_ids":["tool.keyed"]}}`)
 	w.Acted = w.finish(w.tenant.Ask(w.t, "agt_keyed", "/call tool.keyed {}"))
+
+	w.put(w.tenant, "/v1/federation/routes/rte_passing", `{"route":{"match":{"labels":{"team":"passing"}},
+		"targets":[{"organization":"umbrella"},{"local":true,"weight":0}]}}`)
+	w.finish(w.tenant.Ask(w.t, "agt_diary", "hello", `"context":{"labels":{"team":"passing"}}`))
 }
 
 func asUser(userID string) string { return fmt.Sprintf(`"context":{"user_id":%q}`, userID) }

@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/nexixai/agentos/web/console"
@@ -57,5 +59,40 @@ func TestAudit(t *testing.T) {
 	delete(api.fixed, "GET /v1/admin/audit") // as where there are no admin calls
 	if status, _ := b.do("GET", base+"/audit", nil); status != 404 {
 		t.Errorf("without admin calls: %d, want 404", status)
+	}
+}
+
+// The page selects the records of one peer, and says what became of each run there.
+func TestAudit_Peer(t *testing.T) {
+	const records = `{"records":[{"sequence":1,"action":"run.withdraw","resource":"run/run_a","outcome":"conflict",
+		"details":{"organization":"globex","sent":true,"reason":"The agent now costs $0.03."}}],"next_cursor":"more"}`
+	fake := of(map[string]string{"GET /v1/admin/audit": records})
+
+	var asked atomic.Value
+	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/admin/audit" {
+			asked.Store(r.URL.Query().Get("peer"))
+		}
+		fake.ServeHTTP(w, r)
+	})
+
+	c, err := console.New(console.Options{API: api, Seal: seal{"k"}, ClusterID: "clu_1", Operators: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := httptest.NewServer(c)
+	t.Cleanup(s.Close)
+
+	b := newBrowser(t)
+	b.signIn(s.URL, "aos_ann")
+	page := b.page(s.URL + "/console/audit?peer=globex")
+
+	for _, want := range []string{"sent to globex, which did not take it: The agent now costs $0.03.", "cursor=more&amp;peer=globex"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("got\n%s\nwant %q", page, want)
+		}
+	}
+	if got := asked.Load(); got != "globex" {
+		t.Errorf("got a request for the peer %q, want globex", got)
 	}
 }

@@ -59,6 +59,25 @@ func TestRun_Redaction(t *testing.T) {
 	}
 }
 
+// A run's page says which targets the run has left, and why.
+func TestRun_PassedOver(t *testing.T) {
+	left := []client.PassedTarget{{Organization: "globex", Code: "price_changed", Message: "The agent now costs $0.03.", Sent: true}}
+	api := newAPI()
+	api.add("tnt_red", "run_red", map[string]any{"placement": client.Placement{RouteID: "rte_b", PassedOver: &left}},
+		`run.completed {"status":"completed"}`)
+
+	server := serve(t, api, "k")
+	b := newBrowser(t)
+	b.signIn(server.URL, "aos_ann")
+
+	page := b.page(server.URL + "/console/runs/run_red")
+	for _, want := range []string{"rte_b", "globex (price_changed, input sent): The agent now costs $0.03."} {
+		if !strings.Contains(page, want) {
+			t.Errorf("got\n%s\nwant %q", page, want)
+		}
+	}
+}
+
 // No page says that a route redacts if its ruleset redacts nothing.
 func TestRoutes_IdleRuleset(t *testing.T) {
 	const route = `{"route_id":"rte_b","targets":[{"organization":"globex"}],"redact":"pol_idle"}`

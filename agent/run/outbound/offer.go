@@ -71,7 +71,7 @@ func recordOffer(tx storage.Tx, f *run.Forwarding, st *state.State, offerID stri
 
 	if f.LastOffered != to && st.Sequence < maxOffers {
 		f.LastOffered = to
-		body, err := payload.Encode(forwardedEvent(f, st.RunID))
+		body, err := payload.Encode(forwardedEvent(f, st))
 		if err != nil {
 			return fmt.Errorf("run: failed to encode run.forwarded event: %w", err)
 		}

@@ -28,10 +28,14 @@ func hopNumber(f *run.Forwarding) (n int) {
 }
 
 // forwardedEvent returns the payload of the run.forwarded event for the current target. The members
-// about the path are for the organisations that the run came from.
-func forwardedEvent(f *run.Forwarding, runID string) *payload.RunForwarded {
+// about the path are for the organisations that the run came from, which don't get the route's id: that
+// may name a seller that was passed over.
+func forwardedEvent(f *run.Forwarding, st *state.State) *payload.RunForwarded {
 	t := f.Target()
-	p := &payload.RunForwarded{StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, RemoteRunID: runID}
+	p := &payload.RunForwarded{StackID: t.StackID, Organization: t.Organization, RemoteRunID: st.RunID}
+	if !st.Remote.FromPeer() {
+		p.RouteID = f.RouteID
+	}
 	p.RedactedBy = new(f.RedactedBy())
 	p.Moved = t.Moved
 	if len(f.Via) > 0 {
@@ -85,7 +89,7 @@ func recordReturn(tx storage.Tx, st *state.State, f *run.Forwarding, eventID str
 		return err
 	}
 	body, err := payload.Encode(&payload.RunForwarded{
-		StackID: rec.StackID, Organization: rec.Organization, RouteID: f.RouteID, RemoteRunID: st.RunID, Hop: hopNumber(f) - 1,
+		StackID: rec.StackID, Organization: rec.Organization, RemoteRunID: st.RunID, Hop: hopNumber(f) - 1,
 	})
 	if err != nil {
 		return fmt.Errorf("run: failed to encode run.forwarded event: %w", err)
