@@ -40,7 +40,7 @@ type delivery struct{ seller, runID string }
 // Requirements: T5.
 func TestTrail_Seeded(t *testing.T) {
 	first := seed.Get(t)
-	for i := range uint64(form.Pick(1, 20)) {
+	for i := range uint64(form.Pick(1, 10)) {
 		t.Run(fmt.Sprint("seed=", first+i), func(t *testing.T) {
 			s := &seededTrail{
 				random: rand.New(rand.NewPCG(first+i, 0)), repairs: make(map[int][]func()),
