@@ -83,7 +83,7 @@ func (c *call) listRoutes() error {
 		shown[i] = page[i].Definition()
 	}
 
-	found := append(c.protectionWarnings(listed...), c.targetHealthWarnings(listed...)...)
+	found := append(c.protectionWarnings(listed...), c.targetWarnings(listed...)...)
 	members := append([]member{listOf("routes", shown), cursorOf(next)}, c.warningFields(found)...)
 	return c.result(index, nil, http.StatusOK, members...)
 }

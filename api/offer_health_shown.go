@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/internal/offerhealth"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/offer"
@@ -108,15 +109,20 @@ func (c *call) targetStatus(routes []*placement.Route) func(*placement.Route, *p
 	}
 }
 
-// targetHealthWarnings names the targets of routes that are unreachable or avoided, or that have last
-// reported the route's agent as unavailable.
-func (c *call) targetHealthWarnings(routes ...*placement.Route) (found []string) {
+// targetWarnings names the targets of routes that can't take runs, or that have failed recently. They
+// aren't errors, because a route may be created before its peering and its agent.
+func (c *call) targetWarnings(routes ...*placement.Route) (found []string) {
 	statusOf := c.targetStatus(routes)
 
 	for _, route := range routes {
 		for i := range route.Targets {
 			t := &route.Targets[i]
-			if warning := targetHealthWarning(route, t, statusOf(route, t)); warning != "" {
+			verdict := c.s.o.Placement.Verdict(c.ctx(), route, i)
+			if verdict.Code == run.VerdictAgentMissing && t.Local && c.planned.hasAgent(route.Match.AgentID) {
+				continue
+			}
+
+			if warning := targetWarning(route, t, verdict, statusOf(route, t)); warning != "" {
 				found = append(found, warning)
 			}
 		}
@@ -124,17 +130,18 @@ func (c *call) targetHealthWarnings(routes ...*placement.Route) (found []string)
 	return found
 }
 
-// targetHealthWarning returns "" for a target without a known fault.
-func targetHealthWarning(route *placement.Route, t *placement.Target, status placement.TargetStatus) string {
-	uses := fmt.Sprintf("Route %s uses the offer %s/%s", route.ID, cmp.Or(t.Organization, status.Organization), route.Match.AgentID)
-
+// targetWarning returns "" for a target without a known fault.
+func targetWarning(route *placement.Route, t *placement.Target, verdict run.Verdict, status placement.TargetStatus) string {
 	switch {
-	case status.Unreachable && t.Terms != nil:
-		return uses + ", whose seller is unreachable."
-	case status.Unreachable:
-		return fmt.Sprintf("Route %s leads to %s, which is unreachable.", route.ID, t.Label())
+	case !verdict.OK():
+		warning := fmt.Sprintf("The target %s of route %s can't take runs (%s). %s", t.Label(), route.ID, verdict.Code, verdict.Message)
+		if verdict.Remedy != "" {
+			warning += " Remedy: " + verdict.Remedy
+		}
+		return warning
 	case status.Unavailable:
-		return uses + ", which is unavailable."
+		return fmt.Sprintf("Route %s uses the offer %s/%s, which is unavailable.",
+			route.ID, cmp.Or(t.Organization, status.Organization), route.Match.AgentID)
 	case status.Avoided:
 		return fmt.Sprintf("Route %s avoids %s, because its runs have failed or were too slow.", route.ID, t.Label())
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/peer/directory"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy"
@@ -38,14 +39,14 @@ func (c *call) listPeers() error {
 	if err != nil {
 		return err
 	}
-	shown := make([]registry.Peer, 0, len(page))
+	shown := make([]judgedPeer, 0, len(page))
 	offer := sync.OnceValues(func() (*registry.Capabilities, error) { return c.offer(read) })
 	for i := range page {
 		p, err := c.shownPeer(page[i], offer)
 		if err != nil {
 			return err
 		}
-		shown = append(shown, p)
+		shown = append(shown, judgedPeer{p, c.peerVerdict(&page[i])})
 	}
 	return c.reply(http.StatusOK, member{"peers", shown}, cursorOf(next), listOf("unreachable", c.s.o.Peers.Unreachable()))
 }
@@ -75,7 +76,21 @@ func (c *call) getPeer() error {
 	}
 	shown, err := c.shownPeer(p, func() (*registry.Capabilities, error) { return c.offer(read) })
 	shown.Namesakes = namesakes
-	return c.result(c.index, err, http.StatusOK, member{"peer", shown})
+	return c.result(c.index, err, http.StatusOK, member{"peer", judgedPeer{shown, c.peerVerdict(&p)}})
+}
+
+// judgedPeer is a peer as responses have it.
+type judgedPeer struct {
+	registry.Peer
+	Verdict *run.Verdict `json:"verdict,omitempty"`
+}
+
+// peerVerdict returns nil for an organisation that is only introduced.
+func (c *call) peerVerdict(p *registry.Peer) *run.Verdict {
+	if p.Card != nil {
+		return nil
+	}
+	return new(c.s.o.Placement.NodeVerdict(c.ctx(), c.auth, p))
 }
 
 // pingPeer makes this node contact a peer immediately, and responds with how long that took.

@@ -119,9 +119,6 @@ func (c *call) routePlanner() *planner[placement.Definition, shownRoute] {
 				return nil, nil, err
 			}
 
-			if slices.ContainsFunc(d.Targets, func(t placement.Target) bool { return t.Local }) && c.agentMissing(d.Match.AgentID) {
-				c.bodyWarnings = append(c.bodyWarnings, "Agent "+d.Match.AgentID+" not found; the local target can't take its runs.")
-			}
 			before, err = storedOrNil(c, d.ID, c.getRoute)
 			return before, showRoute(route), err
 		},

@@ -10,8 +10,7 @@ import (
 
 // routeWarnings returns everything that may be wrong with one route.
 func (c *call) routeWarnings(route *placement.Route) []string {
-	return slices.Concat(
-		c.protectionWarnings(route), c.s.o.Placement.TargetWarnings(c.ctx(), c.auth, route), c.targetHealthWarnings(route))
+	return slices.Concat(c.protectionWarnings(route), c.targetWarnings(route), route.FailoverWarnings())
 }
 
 // protectionWarnings says where routes don't protect data as their definitions suggest. Every

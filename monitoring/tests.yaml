@@ -245,6 +245,16 @@ tests:
     promql_expr_test:
       - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSPeerUnreachable", alertstate="firing"})', exp_samples: []}
       - {eval_time: 35m, expr: 'count by (organization) (ALERTS{alertname="AgentOSPeerUnreachable", alertstate="firing"})', exp_samples: [{labels: '{organization="globex"}', value: 1}]}
+  # globex is down, and returns with a higher price. initech only restarts.
+  - interval: 1m
+    input_series:
+      - {series: 'agentos_route_targets_blocked{job="agentos", instance="a", tenant="tnt_a", organization="globex", reason="unreachable"}', values: '_x10 1x5 stale'}
+      - {series: 'agentos_route_targets_blocked{job="agentos", instance="a", tenant="tnt_a", organization="globex", reason="price_changed"}', values: '_x16 1x14 stale'}
+      - {series: 'agentos_route_targets_blocked{job="agentos", instance="a", tenant="tnt_a", organization="initech", reason="not_ready"}', values: '_x15 1x3 stale'}
+    promql_expr_test:
+      - {eval_time: 19m, expr: 'count(ALERTS{alertname="AgentOSRouteTargetBlocked", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 22m, expr: 'count by (tenant, organization) (ALERTS{alertname="AgentOSRouteTargetBlocked", alertstate="firing"})', exp_samples: [{labels: '{tenant="tnt_a", organization="globex"}', value: 1}]}
+      - {eval_time: 33m, expr: 'count(ALERTS{alertname="AgentOSRouteTargetBlocked", alertstate="firing"})', exp_samples: []}
   # globex breaks after 20 minutes and then gets only trials. initech fails one run in 61, and hooli one in all.
   - interval: 1m
     input_series:

@@ -122,7 +122,7 @@ func (n *Node) newExecutor() *forward.Executor {
 // newCatalog returns the catalog of what other organisations offer.
 func (n *Node) newCatalog(seller *offer.Seller) *offer.Catalog {
 	return offer.NewCatalog(offer.CatalogOptions{
-		Store: n.w.store, Peers: n.federation.peers, Peerings: n.cluster.peerings, Routes: n.w.routes,
+		Store: n.w.store, Peers: n.federation.peers, Peerings: n.cluster.peerings, Routes: n.w.routes, Placer: n.w.placer,
 		Agents: n.w.catalog, CheckSchema: n.w.tools.CheckSchema, Local: n.cluster.peerings, Seller: seller,
 	})
 }

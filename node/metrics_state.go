@@ -40,6 +40,7 @@ func (n *Node) gauges() {
 	}))
 	m.Registry.MustRegister(metric.Read(n.certificateMetrics))
 	m.Registry.MustRegister(metric.Read(newTenantMetrics(n).collect))
+	m.Registry.MustRegister(metric.Read(n.routeMetrics))
 	n.clusterMetrics()
 	n.peerMetrics()
 }

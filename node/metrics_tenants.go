@@ -46,16 +46,21 @@ type tenantFigure struct {
 
 func newTenantMetrics(n *Node) *tenantMetrics {
 	t := &tenantMetrics{n: n}
-	n.w.metrics.LabelTenants(func(limit int) (first []tenancy.Tenant, err error) {
-		first, _, _, err = n.w.directory.ListTenants(context.Background(), storage.Read{Consistency: storage.Stale}, "", limit)
-		return first, err
-	})
+	n.labelTenants()
 	n.w.metrics.Deliveries.Add("webhooks", func() metric.Delivery {
 		d := n.w.webhooks.Figures()
 		d.Backlog = t.figures().deliveries
 		return d
 	})
 	return t
+}
+
+// labelTenants gives the first tenants labels of their own.
+func (n *Node) labelTenants() {
+	n.w.metrics.LabelTenants(func(limit int) (first []tenancy.Tenant, err error) {
+		first, _, _, err = n.w.directory.ListTenants(context.Background(), storage.Read{Consistency: storage.Stale}, "", limit)
+		return first, err
+	})
 }
 
 func (t *tenantMetrics) collect(set metric.Set) {

@@ -1,6 +1,10 @@
 package node
 
 import (
+	"cmp"
+	"context"
+
+	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/peer/breaker"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -55,6 +59,21 @@ func (n *Node) newPlacer() (*placement.Placer, *breaker.Monitor) {
 		LedgerStopped: n.w.ledger.Stopped, Local: n.cluster.peerings, LocalNodes: n.federation.local.Nodes,
 	})
 	return placer, monitor
+}
+
+// routeMetrics counts the targets of routes that can't take runs. The names of routes and of unknown
+// peers are no labels, because tenants choose them freely.
+func (n *Node) routeMetrics(set metric.Set) {
+	counts := make(map[placement.BlockedTarget]int)
+	for _, target := range n.w.placer.Blocked(context.Background()) {
+		target.TenantID = n.w.metrics.TenantLabel(target.TenantID)
+		counts[target]++
+	}
+
+	for target, count := range counts {
+		set("route_targets_blocked", "Targets of a tenant's routes that can't take runs, by the code of their verdict.", float64(count),
+			"tenant", target.TenantID, "organization", cmp.Or(target.Organization, "(unknown)"), "reason", string(target.Code))
+	}
 }
 
 // placedNodes adapts this cluster's nodes to placement.Nodes.

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/postgres"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/node/internal/datadir"
@@ -196,6 +197,12 @@ func (s *Simulated) AdminHandler() http.Handler {
 	calls.Handle("/", s.Handler())
 	calls.Handle("/v1/admin/cluster", http.NotFoundHandler())
 	return s.n.adminHandler(calls)
+}
+
+// MeasureRoutes adds the metrics about the targets of routes to AdminHandler.
+func (s *Simulated) MeasureRoutes() {
+	s.n.labelTenants()
+	s.n.w.metrics.Registry.MustRegister(metric.Read(s.n.routeMetrics))
 }
 
 // Files returns the node's files, and its seal key.

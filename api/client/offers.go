@@ -276,6 +276,8 @@ type CatalogEntry struct {
 	// RouteID and Accepted are set unless State is available.
 	RouteID  string `json:"route_id,omitempty"`
 	Accepted *Terms `json:"accepted,omitempty"`
+	// Verdict is set if the tenant's route for the agent leads to the seller.
+	Verdict *TargetVerdict `json:"verdict,omitempty"`
 }
 
 // Catalog lists the offers of all partners to the tenant, by organisation and agent.

@@ -22,6 +22,8 @@ type KnownPeer struct {
 	PeeringID      string        `json:"peering_id"`
 	Address        string        `json:"address"` // HOST:PORT of its federation listener
 	Reason         string        `json:"reason"`  // why it isn't reachable or not usable
+	// Verdict says whether any of the caller's runs would get through to the node.
+	Verdict *TargetVerdict `json:"verdict,omitempty"`
 	// Card is set for an organisation that is only introduced: its source is gossip, and its state seen.
 	Card *Card `json:"card,omitempty"`
 	// Idle says that the peering is idle: the peer was last asked up to a minute ago.

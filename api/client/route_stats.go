@@ -22,6 +22,8 @@ type TargetStats struct {
 	// Name is local, ORG, NODE or ORG/NODE. Organization is set if the target is a peer.
 	Name         string `json:"name"`
 	Organization string `json:"organization,omitempty"`
+	// Verdict says whether the route's runs would get through to the target.
+	Verdict *TargetVerdict `json:"verdict,omitempty"`
 	// States has "healthy", or else those that apply of unreachable, ineligible, avoided, unavailable and failing.
 	States []string `json:"states"`
 	// Runs includes the unfinished runs. Share is their fraction of the route's runs.

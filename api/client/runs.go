@@ -355,6 +355,8 @@ type Candidate struct {
 	Organization string   `json:"organization"`
 	Chosen       bool     `json:"chosen"`
 	Reasons      []Reason `json:"reasons"`
+	// Verdict is set for the places to which the run's route or selector leads.
+	Verdict *TargetVerdict `json:"verdict,omitempty"`
 }
 
 // Reason is one check and its result.

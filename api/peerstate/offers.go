@@ -7,10 +7,11 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-// Health says whether the runs of an offer can be expected to work.
+// Health says whether the runs of an offer can be expected to work. It is the code of a verdict that blocks
+// them, or else what the seller reports.
 type Health string
 
-// The values of Health, from the best to the worst.
+// The values of Health that don't need a verdict, from the best to the worst.
 const (
 	Healthy       Health = "healthy"
 	HealthUnknown Health = "health unknown"
@@ -19,17 +20,20 @@ const (
 )
 
 // EntryHealth returns the health of an entry of the catalog.
-func EntryHealth(e *client.CatalogEntry) Health { return healthOf(!e.Stale, e.Unavailable) }
+func EntryHealth(e *client.CatalogEntry) Health { return healthOf(!e.Stale, e.Verdict, e.Unavailable) }
 
-// ReportedHealth returns the health of an offer in a node's last report.
-func ReportedHealth(node *client.KnownPeer, o *client.OfferSummary) Health {
-	return healthOf(node.Reachable, o.Unavailable)
+// ReportedHealth returns the health of an offer in a node's last report. verdict is that of the route that
+// uses the offer, or nil.
+func ReportedHealth(node *client.KnownPeer, o *client.OfferSummary, verdict *client.TargetVerdict) Health {
+	return healthOf(node.Reachable, verdict, o.Unavailable)
 }
 
-func healthOf(reachable bool, unavailable *bool) Health {
+func healthOf(reachable bool, verdict *client.TargetVerdict, unavailable *bool) Health {
 	switch {
 	case !reachable:
 		return Unreachable
+	case verdict.Blocks():
+		return Health(verdict.Code)
 	case unavailable == nil:
 		return HealthUnknown
 	case *unavailable:
@@ -39,7 +43,7 @@ func healthOf(reachable bool, unavailable *bool) Health {
 }
 
 // Bad reports whether runs will probably fail.
-func (h Health) Bad() bool { return h == Unavailable || h == Unreachable }
+func (h Health) Bad() bool { return h != Healthy && h != HealthUnknown }
 
 // Explain says in a clause what h means for an offer of the seller.
 func (h Health) Explain(seller string) string {
@@ -54,14 +58,15 @@ func (h Health) Explain(seller string) string {
 	return seller + " knows of no fault"
 }
 
-// CompareOffers orders the sellers of an agent: by health, then by the price per run, the prices of
+// CompareOffers orders the sellers of an agent: by the health that they report, then by the price per run, the prices of
 // tokens and the cap.
 func CompareOffers(a, b client.CatalogEntry) int {
 	order := []Health{Healthy, HealthUnknown, Unavailable, Unreachable}
+	rank := func(e *client.CatalogEntry) int { return slices.Index(order, healthOf(!e.Stale, nil, e.Unavailable)) }
 	tokens := func(t client.Terms) float64 { return t.PerMillionInputUSD + t.PerMillionOutputUSD }
 
 	return cmp.Or(
-		cmp.Compare(slices.Index(order, EntryHealth(&a)), slices.Index(order, EntryHealth(&b))),
+		cmp.Compare(rank(&a), rank(&b)),
 		cmp.Compare(a.Terms.PerRunUSD, b.Terms.PerRunUSD),
 		cmp.Compare(tokens(a.Terms), tokens(b.Terms)),
 		cmp.Compare(a.Terms.CapUSD, b.Terms.CapUSD),

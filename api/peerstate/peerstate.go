@@ -10,37 +10,41 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-// The states of a node that responds, and with which the negotiation has succeeded.
+// The states of a node that has no fault. A peer without a grant may only send us runs.
 const (
 	Usable  = "usable"
 	NoGrant = "no grant"
+	// Reachable is all that a node of Preview 9 says, which gives no verdict.
+	Reachable = "reachable"
 )
 
-// Of returns Usable if the caller can send runs to a node, and otherwise names the obstacle.
+// Of returns the verdict on a node in a word or two: Usable, or else the obstacle.
 func Of(node *client.KnownPeer) string {
 	switch {
 	case node.State != "admitted":
 		return node.State
 	case !node.Reachable:
 		return "unreachable"
-	case node.Agreement == nil:
-		return "unknown"
-	case !node.Agreement.Usable:
-		return "not usable"
-	case lacksRunGrant(node):
-		return NoGrant
+	case node.Verdict == nil:
+		return Reachable
+	case node.Verdict.Blocks():
+		return strings.ReplaceAll(node.Verdict.Code, "_", " ")
 	}
 	return Usable
 }
 
-// lacksRunGrant reports whether a peer has reported its grants, and none of them lets the caller run
-// an agent. Members of the caller's own cluster need no grant.
-func lacksRunGrant(node *client.KnownPeer) bool {
-	if node.Source == "member" || node.Capabilities == nil || node.Capabilities.Grants == nil {
-		return false
-	}
+// Faulty reports whether a node has a problem.
+func Faulty(node *client.KnownPeer) bool {
+	return !slices.Contains([]string{Usable, NoGrant, Reachable}, Of(node))
+}
 
-	return !slices.ContainsFunc(node.Capabilities.Grants, AllowsRuns)
+// TargetStates returns the states of a route's target, with the code of its verdict for "ineligible".
+func TargetStates(t *client.TargetStats) []string {
+	states := slices.Clone(t.States)
+	if i := slices.Index(states, "ineligible"); i >= 0 && t.Verdict != nil {
+		states[i] = t.Verdict.Code
+	}
+	return states
 }
 
 // AllowsRuns reports whether a grant has the scopes that a forwarded run needs, and at least one agent.

@@ -15,7 +15,7 @@ import (
 func globexWith(grants string) map[string]string {
 	node := func(organization, stackID, features string) string {
 		return fmt.Sprintf(`{"stack_id":%[2]q,"organization":%[1]q,"peering_id":"prg_%[1]s","source":"peering",
-			"state":"admitted","reachable":true,"ready":true,"address":"%[2]s:8421",
+			"state":"admitted","reachable":true,"ready":true,"address":"%[2]s:8421","verdict":{"code":"ok"},
 			"agreement":{"usable":true,"contract":"1.2","api_version":"v1","features":[%[3]s],
 				"missing":[{"name":"check","reason":"not supported by the peer"},
 					{"name":"receipts","reason":"not supported by the peer"}]},
@@ -85,24 +85,30 @@ func TestPeersGet(t *testing.T) {
 	}
 }
 
-// TestPeersGet_withoutGrant: a peer that lets the caller run nothing is not called usable.
+// TestPeersGet_verdict: the commands show the node's verdict, and judge nothing themselves. A node of
+// Preview 9 gives none.
 //
 // Requirements: P3.
-func TestPeersGet_withoutGrant(t *testing.T) {
-	for grants, want := range map[string]string{
-		`[]`: "usable no: nothing granted",
-		`[{"scopes":["runs:create","runs:read"],"agents":[]}]`: "usable no: no grant allows runs",
-		`[{"scopes":["memory:read"]}]`:                         "usable no: no grant allows runs",
+func TestPeersGet_verdict(t *testing.T) {
+	for verdict, want := range map[string]string{
+		`{"code":"no_grant","message":"Nothing is granted."}`:                          "usable no reason no_grant: Nothing is granted.",
+		`{"code":"price_changed","message":"Too dear.","remedy":"agentos offers use"}`: "price_changed: Too dear. remedy agentos offers use",
+		`null`: "usable unknown",
 	} {
+		node := globexWith(`[]`)
+		for request, answer := range node {
+			node[request] = strings.ReplaceAll(answer, `{"code":"ok"}`, verdict)
+		}
+
 		for _, line := range []string{"peers get globex", "peers get globex --all", "peers get globex/stk_g1"} {
-			out, _, code := told(t, globexWith(grants), strings.Fields(line)...)
+			out, _, code := told(t, node, strings.Fields(line)...)
 			if code != cli.ExitOK || !strings.Contains(squeeze(out), want) {
-				t.Errorf("%s with %s: got code %d and\n%s\nwant code 0 and %q", line, grants, code, out, want)
+				t.Errorf("%s with %s: got code %d and\n%s\nwant code 0 and %q", line, verdict, code, out, want)
 			}
 		}
 
-		if out, _, _ := told(t, globexWith(grants), "peers", "list"); strings.Contains(out, " yes ") {
-			t.Errorf("peers list with %s: got\n%s\nwant no usable node", grants, out)
+		if out, _, _ := told(t, node, "peers", "list"); strings.Contains(squeeze(out), "yes yes") {
+			t.Errorf("peers list with %s: got\n%s\nwant no usable node", verdict, out)
 		}
 	}
 }
@@ -114,7 +120,7 @@ func TestPeersGet_withoutGrant(t *testing.T) {
 func TestPeersCompare(t *testing.T) {
 	node := globexWith(`[{"tenant_id":"tnt_a","local_tenant_id":"tnt_b","scopes":["runs:create","runs:read"]}]`)
 	node["GET /v1/federation/peers/initech"] = `{"peer":{"stack_id":"stk_i1","organization":"initech","source":"peering",
-		"peering_id":"prg_initech","state":"admitted","reachable":true,"ready":true,"address":"stk_i1:8421","region":"eu",
+		"peering_id":"prg_initech","state":"admitted","reachable":true,"ready":true,"address":"stk_i1:8421","region":"eu","verdict":{"code":"ok"},
 		"agreement":{"usable":true,"contract":"1.3","api_version":"v1","features":["check","runs_forward"],
 			"missing":[{"name":"receipts","reason":"not supported by the peer"}]},
 		"capabilities":{"supports":{"runs.forward":true,"check":true,"receipts":false},"models":{"tiers":[]},

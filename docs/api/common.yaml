@@ -348,6 +348,19 @@ components:
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
 
   schemas:
+    TargetVerdict:
+      type: object
+      description: Whether a run of the caller's tenant would get through to a target now. Recent failures are no part of it.
+      required: [code, message]
+      properties:
+        code:
+          type: string
+          description: >-
+            `ok`, or one of `not_paired`, `unknown_node`, `suspended`, `incompatible`, `no_grant`, `agent_missing`, `ledger_stopped`,
+            `data_class`, `region`, `run_options`, `unreachable`, `not_ready`, `terms_not_accepted`, `price_changed`, `offer_withdrawn`,
+            `budget_exhausted` and `grant_limit`. More may come.
+        message: {type: string, description: One sentence for people.}
+        remedy: {type: string, description: "The command that helps, if there is one."}
     BudgetCounter:
       type: object
       description: The state of one budget for one principal, user, agent or buyer in the current window, in USD.

@@ -256,6 +256,13 @@ groups:
         annotations:
           summary: "{{ $value }} federation listeners of {{ $labels.organization }} don't respond to {{ $labels.job }}."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSPeerUnreachable'
+      - alert: AgentOSRouteTargetBlocked
+        expr: max by (job, tenant, organization) (agentos_route_targets_blocked) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A route of {{ $labels.tenant }} has a target at {{ $labels.organization }} that can't take runs."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSRouteTargetBlocked'
       - alert: AgentOSForwardsLost
         expr: sum by (job, organization) (increase(agentos_forwards_total{outcome=~"lost|disbelieved"}[15m])) > 0
         labels: {severity: warning}

@@ -20,8 +20,10 @@ import (
 const (
 	// firstWait gives the other side of a new peering time to record the peering, too.
 	firstWait = 200 * time.Millisecond
-	// longestWait is the longest time between two attempts at a listener that doesn't answer, if runs can be routed to it.
-	longestWait = 30 * time.Second
+	// longestWait is the longest time between two attempts at a listener that doesn't answer, if its peering is used.
+	// longestRoutedWait applies instead if a route leads there, so that the target is used again soon after its return.
+	longestWait       = 30 * time.Second
+	longestRoutedWait = 5 * time.Second
 	// share is the average time between two polls of any listeners to which no runs are routed. With a hundred of them, each is
 	// polled every twenty seconds, and with ten thousand, every half an hour.
 	share = 200 * time.Millisecond
@@ -166,7 +168,12 @@ func (p *poller) pause(idle bool) time.Duration {
 		wait = idleEvery - rand.N(idleEvery/10)
 	}
 	if p.failures > 0 {
-		wait = retry.Backoff(wait, longestWait, p.failures-1)
+		longest := longestWait
+		if p.d.routed(p.r) {
+			longest = max(longestRoutedWait, wait)
+		}
+
+		wait = retry.Backoff(wait, longest, p.failures-1)
 		wait = wait*3/4 + rand.N(wait/4+1)
 	}
 	used := p.d.used(p.r)

@@ -280,6 +280,11 @@ func (d *Directory) used(r *relation) bool {
 	if !r.usedAt.IsZero() && time.Since(r.usedAt) < usedFor {
 		return true
 	}
+	return d.routed(r)
+}
+
+// routed reports whether a route leads to a peering. The caller must hold d.mu.
+func (d *Directory) routed(r *relation) bool {
 	return r.peering != nil && (d.o.Routed(r.peering.Organization, "") ||
 		slices.ContainsFunc(r.reports, func(stored registry.Report) bool { return d.o.Routed("", stored.StackID) }))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/placement"
@@ -47,6 +48,7 @@ type CatalogOptions struct {
 	Peers    Peers
 	Peerings Peerings
 	Routes   *placement.Routes
+	Placer   *placement.Placer
 	// Local and Seller have the offers between this cluster's tenants.
 	Local  LocalPeerings
 	Seller *Seller
@@ -88,6 +90,8 @@ type Entry struct {
 	// RouteID and Accepted are set if the tenant uses the offer.
 	RouteID  string             `json:"route_id,omitempty"`
 	Accepted *negotiation.Terms `json:"accepted,omitempty"`
+	// Verdict is set if the tenant's route for the agent leads to the seller.
+	Verdict *run.Verdict `json:"verdict,omitempty"`
 
 	sellerID string // set if the seller is a tenant of this cluster
 }
@@ -134,6 +138,14 @@ func (e *Entry) compare(route *placement.Route) {
 	case t.Pinned == nil || e.differs(t.Pinned.Digest()) || e.Terms.Subcontracts && !e.Accepted.Subcontracts,
 		e.Accepted.Repeatable && !e.Terms.Repeatable:
 		e.State = DetailsChanged
+	}
+}
+
+// relate sets e's state and verdict by the tenant's route for the agent, which may be nil.
+func (c *Catalog) relate(ctx context.Context, e *Entry, route *placement.Route) {
+	e.compare(route)
+	if i := e.targetIn(route); i >= 0 {
+		e.Verdict = new(c.o.Placer.Verdict(ctx, route, i))
 	}
 }
 
@@ -200,7 +212,7 @@ func (c *Catalog) List(
 		list, next = list[:limit], list[limit-1].position()
 	}
 	for i := range list {
-		list[i].compare(routes[list[i].AgentID])
+		c.relate(ctx, &list[i], routes[list[i].AgentID])
 	}
 	return list, tenancy.Cursor(tenantID, "catalog", agentID, next), slices.Concat(invalid...), nil
 }
@@ -252,13 +264,12 @@ func (c *Catalog) entries(
 	return list, warnings
 }
 
-// refreshReport polls a seller whose last report calls an offer repeatable that no longer is, so that
-// no run is replaced against what the catalog has shown.
+// refreshReport polls a seller whose last report has other terms than it has just sent, so that no run
+// is placed or replaced against what the catalog has shown.
 func (c *Catalog) refreshReport(ctx context.Context, p *registry.Peering, tenantID string, fetched ...Entry) {
 	current := func(*registry.Peer) bool {
 		return !slices.ContainsFunc(c.reported(p, tenantID), func(old Entry) bool {
-			return old.Terms.Repeatable &&
-				slices.ContainsFunc(fetched, func(e Entry) bool { return e.AgentID == old.AgentID && !e.Terms.Repeatable })
+			return slices.ContainsFunc(fetched, func(e Entry) bool { return e.AgentID == old.AgentID && e.Terms != old.Terms })
 		})
 	}
 	if !current(nil) {
@@ -289,7 +300,7 @@ func (c *Catalog) Get(ctx context.Context, by *tenancy.Auth, organization, agent
 		return nil, err
 	}
 	routes, err := c.o.Routes.ForAgents(ctx, by.TenantID)
-	entry.compare(routes[agentID])
+	c.relate(ctx, entry, routes[agentID])
 	return entry, err
 }
 

@@ -117,7 +117,7 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 
 	used.Route = stored
 	used.Definition = stored.Definition()
-	used.Entry.compare(stored)
+	c.relate(ctx, &used.Entry, stored)
 	if u.MaxDataClassification == "" {
 		used.Warnings = placement.InheritanceWarnings(old, stored)
 	}
@@ -172,12 +172,15 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
+
+	entry := o.entry(p.Organization)
 	missing := "its capabilities"
 	err = c.o.Peers.Refresh(ctx, p.ID, func(node *registry.Peer) bool {
 		known, _ := c.o.Peerings.ByID(p.ID)
 		missing = "the offer in capabilities.offers"
 		if !slices.ContainsFunc(node.Capabilities.Offers, func(s registry.OfferSummary) bool {
-			return s.TenantID == tenantID && s.AgentID == agentID
+			reported := s.At(time.Now()).Terms // an older, higher price would make the target look refusing
+			return s.TenantID == tenantID && s.AgentID == agentID && !reported.Exceeds(&entry.Terms)
 		}) {
 			return false
 		}
@@ -190,7 +193,7 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 		return nil, fault.New(fault.Unavailable, "The seller %s did not report %s within %v.", p.Organization, missing, refreshTimeout).
 			With("service", "peer").With("peer", p.Organization)
 	}
-	return new(o.entry(p.Organization)), nil
+	return &entry, nil
 }
 
 // routeFor returns the route that uses the offer, and the stored one that it replaces, or nil.

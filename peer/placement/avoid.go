@@ -81,13 +81,19 @@ func (p *Placer) tryAvoided(in *Input, made *Decision) *Decision {
 }
 
 // hurryMissed has the silent targets polled that a run could have used. Otherwise runs would go on
-// failing for up to half a minute after one of them is back.
+// failing for some seconds after one of them is back.
 func (p *Placer) hurryMissed(a *run.Placing, made *Decision) {
-	if p.o.Hurry == nil || a.Explain {
+	if !a.Explain {
+		p.hurry(made.missed)
+	}
+}
+
+func (p *Placer) hurry(peeringIDs []string) {
+	if p.o.Hurry == nil {
 		return
 	}
 
-	for _, peeringID := range made.missed {
+	for _, peeringID := range peeringIDs {
 		p.o.Hurry(peeringID)
 	}
 }

@@ -50,14 +50,14 @@ func (d *decision) checkGrant(o *option, p *Peer) *registry.Grant {
 	var grants []registry.Grant
 	if p.Peering != nil {
 		for _, g := range p.Peering.Imports {
-			if g.LocalTenantID == d.tenantID || d.tenantID == AnyTenant {
+			if g.LocalTenantID == d.tenantID || d.tenantID == anyTenant {
 				grants = append(grants, g)
 			}
 		}
 	}
 	if len(grants) == 0 {
 		grantee := "the tenant " + d.tenantID
-		if d.tenantID == AnyTenant {
+		if d.tenantID == anyTenant {
 			grantee = "any tenant"
 		}
 		o.fail(run.VerdictNoGrant, "grant", "grant:"+d.tenantID, "%s has no grant for %s.", p.Organization, grantee)

@@ -185,7 +185,9 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 		in.Peers, complete = p.peers(a, routes)
 		made = p.decideWithHealth(ctx, in)
 	}
-	if a.Explain || !made.found() || slices.ContainsFunc(made.Passed, isUnknown) {
+
+	mayBeUnmet := slices.ContainsFunc(made.Passed, func(t run.PassedTarget) bool { return isUnknown(t.Code) })
+	if a.Explain || !made.found() || mayBeUnmet {
 		if in.Unmet = p.unmet(a, routes); !complete {
 			in.Peers = p.withOthers(in.Peers, maxCandidates) // the refusal names them too
 		}

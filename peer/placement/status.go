@@ -4,26 +4,23 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // This file describes the targets of routes to people. Nothing in it affects a decision.
 
-// TargetStatus is what this node knows about one target of a route.
+// TargetStatus is what this node knows about the recent failures of a route's target. It is shown beside
+// the verdict.
 type TargetStatus struct {
 	// Organization is the name of the peer, or "" if the target is in this cluster.
 	Organization string
 	// Avoided says that this node ranks the target last, because its runs have failed or its offer is marked.
 	Avoided bool
-	// Unreachable says that none of the target's nodes responds.
-	Unreachable bool
 	// Unavailable says that the peer has last reported that it can't serve the route's agent.
 	Unavailable bool
 }
@@ -42,14 +39,13 @@ func (p *Placer) Status(route *Route, t *Target) TargetStatus {
 		return TargetStatus{Avoided: p.isAvoided(route, id.OfLocalPeering(t.SellerTenantID, route.TenantID), nil)}
 	}
 
-	if members := p.membersOf(t); len(members) > 0 || t.Local {
-		responds := slices.ContainsFunc(members, func(n Node) bool { return !n.Silent })
-		return TargetStatus{Avoided: p.isAvoided(route, "", nil), Unreachable: !responds && !t.Local}
+	if len(p.membersOf(t)) > 0 || t.Local {
+		return TargetStatus{Avoided: p.isAvoided(route, "", nil)}
 	}
 
 	nodes := p.admittedNodesOf(t)
 	if len(nodes) == 0 {
-		return TargetStatus{Organization: t.Organization, Unreachable: p.neverAnswered(t.Organization)}
+		return TargetStatus{Organization: t.Organization}
 	}
 
 	offers, _ := ReportedOffers(nodes, nodes[0].PeeringID)
@@ -61,7 +57,6 @@ func (p *Placer) Status(route *Route, t *Target) TargetStatus {
 	return TargetStatus{
 		Organization: nodes[0].Organization,
 		Avoided:      p.isAvoided(route, nodes[0].PeeringID, offers),
-		Unreachable:  !slices.ContainsFunc(nodes, func(n registry.Peer) bool { return n.Reachable }),
 		Unavailable:  slices.ContainsFunc(offers, isMarked),
 	}
 }
@@ -106,50 +101,9 @@ func (p *Placer) admittedNodesOf(t *Target) []registry.Peer {
 	})
 }
 
-// neverAnswered reports whether an organisation has an active peering, but no node that has responded.
-func (p *Placer) neverAnswered(organization string) bool {
-	if p.o.Unmet == nil {
-		return false
-	}
-
-	peer, unmet := p.o.Unmet(organization)
-	return unmet && peer.State != registry.PeerSuspended
-}
-
 // leadsTo is leads for a place that isn't another tenant of this cluster.
 func (t *Target) leadsTo(at *run.Target) bool {
 	return t.leads(&option{local: at.Local, Candidate: run.Candidate{Organization: at.Organization, StackID: at.StackID}})
-}
-
-// Eligible reports whether a target may take the runs that a route matches, as far as this node knows.
-// If the route matches every agent, only the peering is checked.
-func (p *Placer) Eligible(ctx context.Context, by *tenancy.Auth, route *Route, t *Target) bool {
-	if route.Match.AgentID == "" {
-		inCluster := t.SellerTenantID != "" || len(p.membersOf(t)) > 0
-		return inCluster || len(p.admittedNodesOf(t)) > 0
-	}
-
-	alone := *route
-	alone.Targets = []Target{*t}
-	alone.Match.ModelTier = ""
-	only := []*Route{&alone}
-
-	auth := *by
-	auth.PolicyContext = tenancy.PolicyContext{Region: route.Match.Region, DataClassification: route.Match.DataClassification}
-	in := &Input{
-		Now: time.Now(), Routes: only,
-		Asked: run.Placing{
-			Auth: &auth, AgentID: route.Match.AgentID, Hops: run.MaxHops,
-			Request: &run.Request{Context: run.Context{Labels: route.Match.Labels}},
-		},
-		Here: Here{
-			StackID: p.o.StackID, Organization: p.o.Organization, Nodes: p.o.Nodes.Nodes(), Supports: p.o.Supports,
-			LedgerStopped: p.o.LedgerStopped, Agent: p.ownAgent(ctx, route.TenantID, route.Match.AgentID) != nil,
-		},
-	}
-	in.Peers, _ = p.peers(&in.Asked, only)
-
-	return Decide(in).found()
 }
 
 // ownAgent returns the tenant's agent in this cluster, or nil.

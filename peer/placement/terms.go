@@ -64,7 +64,6 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 
 	accepted := o.target.Terms
 	offered, isOffered := d.offeredTerms(p.Capabilities)
-	limit := d.in.Asked.Request.Options.MaxCostUSD
 
 	switch {
 	case !isOffered && o.pinned != nil && grant.Agents != nil && !grant.ShowsAgents(): // the grant exists only for offers
@@ -75,9 +74,12 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 	case offered.Exceeds(accepted):
 		d.refuse(o, run.VerdictPriceChanged, "The agent now costs %s; the price accepted for the route is %s.",
 			offered.Price(), accepted.Price())
-	case limit != nil && quota.NUSD(*limit) < int64(offered.Fee):
+	}
+
+	limit := d.in.Asked.Request.Options.MaxCostUSD
+	if limit != nil && accepted != nil && quota.NUSD(*limit) < int64(accepted.Fee) {
 		d.refuse(o, run.VerdictRunOptions, "The run's cost limit of %s USD is too low for the price of %s.",
-			quota.FormatUSD(quota.NUSD(*limit)), offered.Price())
+			quota.FormatUSD(quota.NUSD(*limit)), accepted.Price())
 	}
 
 	d.checkGrantLimits(o, p.Capabilities, grant, offered.Fee)

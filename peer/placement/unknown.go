@@ -70,7 +70,7 @@ func (p *Placer) unmet(a *run.Placing, routes []*Route) (list []registry.Peer) {
 	return list
 }
 
-// isUnknown reports whether a target may be one of Input.Unmet, which only a second decision gets.
-func isUnknown(t run.PassedTarget) bool {
-	return t.Code == run.VerdictNotPaired || t.Code == run.VerdictUnknownNode
+// isUnknown reports whether a code is that of a name that no paired node has.
+func isUnknown(code run.VerdictCode) bool {
+	return code == run.VerdictNotPaired || code == run.VerdictUnknownNode
 }

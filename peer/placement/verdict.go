@@ -145,11 +145,11 @@ func (o *option) precedes(p *option) bool {
 	return cmp.Or(order(o.home, p.home), order(!o.second, !p.second), order(!o.spare, !p.spare), o.byWeight(p)) < 0
 }
 
-// whyPassed returns the verdict on o, or else the reason for its rank.
+// whyPassed returns the verdict on o, or else the reason for its rank. It omits the remedy, which a run outlives.
 func (d *decision) whyPassed(o *option) run.Verdict {
 	switch {
 	case o.objection != "":
-		return d.verdict(o)
+		return run.Verdict{Code: o.objection, Message: o.why}
 	case o.avoided:
 		return run.Verdict{
 			Code: run.PassedAvoided, Message: "The target is avoided, because " + whyAvoided(d.circuit(o.target.PeeringID)) + ".",

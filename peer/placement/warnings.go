@@ -4,11 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/peer/registry"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // maxOverlaps limits the overlaps that one response describes: 200 routes can have 19,900.
@@ -45,106 +40,16 @@ func (p *Placer) OverlapWarnings(ctx context.Context, tenantID string, given ...
 	return warnings
 }
 
-// TargetWarnings describes probable mistakes in a route's targets, without contacting a peer. They
-// aren't errors, because a route may be created before its peering and its agent.
-func (p *Placer) TargetWarnings(ctx context.Context, by *tenancy.Auth, route *Route) (warnings []string) {
-	for i := range route.Targets {
-		if warning := p.nameWarning(route.ID, &route.Targets[i]); warning != "" {
-			warnings = append(warnings, warning)
-		}
-	}
+// FailoverWarnings warns of a route that is to replace runs, but has no other target for them.
+func (r *Route) FailoverWarnings() []string {
+	const format = "Route %s has only one target, so %s runs can't be replaced; add a second target."
 
-	if len(warnings) == 0 && p.leadsNowhere(ctx, by, route) {
-		warnings = append(warnings, fmt.Sprintf(
-			"There is no eligible node for runs of %s; 'agentos routes explain --agent %[1]s' shows why.", route.Match.AgentID))
-	}
-
-	if route.OnLost == OnLostReplace && len(route.Targets) == 1 {
-		warnings = append(warnings, fmt.Sprintf(
-			"Route %s has only one target, so lost runs can't be replaced; add a second target.", route.ID))
-	} else if route.OnFailure == OnFailureReplace && len(route.Targets) == 1 {
-		warnings = append(warnings, fmt.Sprintf(
-			"Route %s has only one target, so failed runs can't be replaced; add a second target.", route.ID))
-	}
-	return warnings
-}
-
-// nameWarning returns a warning if a target's name is unknown or ambiguous, and otherwise "".
-func (p *Placer) nameWarning(routeID string, t *Target) string {
-	if t.Local || t.SellerTenantID != "" {
-		return ""
-	}
-
-	if t.StackID == "" {
-		if p.knows(t.Organization) {
-			return ""
-		}
-		return fmt.Sprintf("This cluster is not paired with %s, so route %s can't send runs there yet.",
-			t.Organization, routeID)
-	}
-
-	names := p.qualifiedNames(t.StackID)
 	switch {
-	case len(names) == 0, t.qualified() && !slices.Contains(names, t.place()):
-		return fmt.Sprintf("Node %s not found, so route %s can't send runs to it yet.", t.place(), routeID)
-	case len(names) > 1 && !t.qualified():
-		return fmt.Sprintf("The node name %s is ambiguous, so route %s won't send runs to a peer's node with that name; "+
-			"use one of %s.", t.StackID, routeID, strings.Join(names, ", "))
+	case len(r.Targets) > 1:
+	case r.OnLost == OnLostReplace:
+		return []string{fmt.Sprintf(format, r.ID, "lost")}
+	case r.OnFailure == OnFailureReplace:
+		return []string{fmt.Sprintf(format, r.ID, "failed")}
 	}
-	return ""
-}
-
-// knows reports whether an organisation is this one, or is paired with it.
-func (p *Placer) knows(organization string) bool {
-	if organization == p.o.Organization || slices.ContainsFunc(p.o.Peers.ByName([]string{organization}, nil), paired) {
-		return true
-	}
-	if p.o.Unmet == nil {
-		return false
-	}
-
-	_, unmet := p.o.Unmet(organization)
-	return unmet
-}
-
-// qualifiedNames returns the members and peers with a stack id, as ORG/NODE.
-func (p *Placer) qualifiedNames(stackID string) (names []string) {
-	if slices.ContainsFunc(p.o.Nodes.Nodes(), func(n Node) bool { return n.StackID == stackID }) {
-		names = append(names, p.o.Organization+"/"+stackID)
-	}
-	for _, node := range p.o.Peers.ByName(nil, []string{stackID}) {
-		if paired(node) {
-			names = append(names, node.Organization+"/"+stackID)
-		}
-	}
-
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-func paired(node registry.Peer) bool {
-	return node.State != registry.PeerRevoked && node.State != registry.PeerSeen
-}
-
-// leadsNowhere reports whether no target is eligible for the runs of the route's agent. It doesn't
-// judge if that would need a poll of an idle or unpolled peer.
-func (p *Placer) leadsNowhere(ctx context.Context, by *tenancy.Auth, route *Route) bool {
-	match := &route.Match
-	only := []*Route{route}
-	needsPoll := slices.ContainsFunc(p.related(p.o.Peers.ByName(targets(only))), isUnconfirmed)
-	if match.AgentID == "" || needsPoll || route.buysLocally() {
-		return false
-	}
-
-	auth := *by
-	auth.PolicyContext = tenancy.PolicyContext{Region: match.Region, DataClassification: match.DataClassification}
-	asked := &run.Placing{
-		Auth: &auth, AgentID: match.AgentID, Request: &run.Request{Context: run.Context{Labels: match.Labels}},
-		Selector: &run.Selector{PreferredModelTier: match.ModelTier}, Hops: run.MaxHops, Explain: true,
-	}
-
-	offline := *p
-	offline.o.Confirm = nil
-	made, err := offline.decide(ctx, asked, only, false)
-	return err == nil && !made.found()
+	return nil
 }

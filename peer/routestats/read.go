@@ -86,9 +86,9 @@ func (req *Request) report(ctx context.Context, placer *placement.Placer, s *sam
 
 		target := &s.route.Targets[i]
 		status := req.Status(s.route, target)
-		eligible := status.Unreachable || placer.Eligible(ctx, req.Auth, s.route, target)
+		verdict := placer.Verdict(ctx, s.route, i)
 
-		t := Target{Name: target.Label(), Organization: status.Organization, States: statesOf(status, eligible, runs)}
+		t := Target{Name: target.Label(), Organization: status.Organization, Verdict: verdict, States: statesOf(verdict, status, runs)}
 		t.count(runs, s.total)
 		if !isAdmin {
 			t.CostUSD = nil
@@ -99,17 +99,18 @@ func (req *Request) report(ctx context.Context, placer *placement.Placer, s *sam
 	return report
 }
 
-func statesOf(status placement.TargetStatus, eligible bool, runs []*query.PlacedRun) (states []State) {
+func statesOf(verdict run.Verdict, status placement.TargetStatus, runs []*query.PlacedRun) (states []State) {
 	add := func(state State, applies bool) {
 		if applies {
 			states = append(states, state)
 		}
 	}
 
-	add(Unreachable, status.Unreachable)
-	add(Ineligible, !eligible)
+	silent := verdict.Code == run.VerdictUnreachable
+	add(Unreachable, silent)
+	add(Ineligible, !verdict.OK() && !silent)
 	add(Avoided, status.Avoided)
-	add(Unavailable, status.Unavailable && !status.Unreachable) // a silent peer's report is outdated
+	add(Unavailable, status.Unavailable && verdict.OK()) // otherwise the mark is outdated, or has the same cause
 	add(Failing, isFailing(runs, time.Now()))
 	add(Healthy, len(states) == 0)
 	return states

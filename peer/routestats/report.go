@@ -23,7 +23,8 @@ const (
 )
 
 // A target is failing if failingRuns of the last judgedRuns that ended within judgedFor have failed,
-// unless the last failingRuns have completed.
+// unless it has recovered: the last failingRuns have completed, or one has after a single series of failures.
+// Failures that a verdict explains don't count, because they end with their cause.
 const (
 	failingRuns = 3
 	judgedRuns  = 10
@@ -43,13 +44,14 @@ type Route struct {
 type Target struct {
 	Name string `json:"name"`
 	// Organization is set unless the target is in this cluster.
-	Organization string  `json:"organization,omitempty"`
-	States       []State `json:"states"`
-	Runs         int     `json:"runs"`
-	Share        float64 `json:"share"`
-	Completed    int     `json:"completed"`
-	Failed       int     `json:"failed"`
-	Canceled     int     `json:"canceled"`
+	Organization string      `json:"organization,omitempty"`
+	Verdict      run.Verdict `json:"verdict"`
+	States       []State     `json:"states"`
+	Runs         int         `json:"runs"`
+	Share        float64     `json:"share"`
+	Completed    int         `json:"completed"`
+	Failed       int         `json:"failed"`
+	Canceled     int         `json:"canceled"`
 	// P50MS and P95MS are the times from creation to completion of the completed runs.
 	P50MS int64 `json:"p50_ms"`
 	P95MS int64 `json:"p95_ms"`
@@ -97,18 +99,26 @@ func percentile(sorted []int64, percent int) int64 {
 func isFailing(runs []*query.PlacedRun, now time.Time) bool {
 	ended := slices.DeleteFunc(slices.Clone(runs), func(r *query.PlacedRun) bool {
 		hasResult := r.Status == run.Completed || r.Status == run.Failed
-		return !hasResult || now.Sub(r.CompletedAt) > judgedFor
+		return !hasResult || r.Obstructed || now.Sub(r.CompletedAt) > judgedFor
 	})
 	slices.SortStableFunc(ended, func(a, b *query.PlacedRun) int { return b.CompletedAt.Compare(a.CompletedAt) })
 
-	failuresInLast := func(n int) (failed int) {
-		for _, r := range ended[:min(n, len(ended))] {
-			if r.Status == run.Failed {
-				failed++
-			}
+	failures, series, completedSince := 0, 0, 0
+	for i, r := range ended[:min(judgedRuns, len(ended))] {
+		if r.Status == run.Completed {
+			continue
 		}
-		return failed
+
+		if failures == 0 {
+			completedSince = i
+		}
+		if i == 0 || ended[i-1].Status == run.Completed {
+			series++
+		}
+		failures++
 	}
 
-	return failuresInLast(judgedRuns) >= failingRuns && failuresInLast(failingRuns) > 0
+	outageHasEnded := series == 1 && completedSince > 0
+	recovered := outageHasEnded || completedSince >= failingRuns
+	return failures >= failingRuns && !recovered
 }

@@ -146,7 +146,7 @@ func (h *hub) marksSilentSeller(t *testing.T) {
 		t.Errorf("got %s, want the healthy seller first", got)
 	}
 
-	h.awaitOutput(t, "routes list", "initech/agt_x, whose seller is unreachable")
+	h.awaitOutput(t, "routes list", "(unreachable). initech is not responding.")
 	mentions(t, h.command(t, "peers get initech"), "health unreachable")
 
 	h.command(t, "routes delete rte_globex_agt_x")

@@ -123,7 +123,7 @@ func (w *statsWorld) followsRights(t *testing.T) {
 	// A route with the same id and targets has none of the buyer's runs.
 	succeed(t, other.Client, "PUT", "/v1/federation/routes/"+statsRoute,
 		harness.JSON(`{"route":{"match":{"agent_id":"agt_x"},"targets":[{"organization":"globex"}]}}`))
-	mentions(t, outputAt(t, w.Cluster, other.Key, "routes get "+statsRoute), "globex ineligible - 0 0 0")
+	mentions(t, outputAt(t, w.Cluster, other.Key, "routes get "+statsRoute), "globex no_grant - 0 0 0")
 
 	succeed(t, w.buyer.Client, "PUT", "/v1/federation/routes/rte_unused",
 		harness.JSON(`{"route":{"match":{"agent_id":"agt_unused"},"targets":[{"organization":"initech"}]}}`))
@@ -223,8 +223,8 @@ func (w *statsWorld) showsStoppedSeller(t *testing.T) {
 	w.initech.Nodes[0].Kill(t)
 	await(t, w.buyer.Client, runID, status("failed"))
 
-	got := w.awaitOutput(t, "routes list", "Route rte_unused leads to initech, which is unreachable.")
-	mentions(t, got, "initech/agt_x, whose seller is unreachable")
+	got := w.awaitOutput(t, "routes list", "The target initech of route rte_unused can't take runs (unreachable).")
+	mentions(t, got, "The target initech of route "+statsRoute+" can't take runs (unreachable).")
 	mentions(t, w.command(t, "routes get "+statsRoute), "initech unreachable 42% 5 4 1")
 
 	w.awaitMetric(t, `sent_runs_total{organization="initech",status="failed"} 1`)

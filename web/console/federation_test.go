@@ -94,7 +94,7 @@ func TestPartner_NodesAgreementAndGrants(t *testing.T) {
 		`[]`:                          {"has granted us nothing", "no grant"},
 		`[{"scopes":["peers:read"]}]`: {"no agents", "no grant"},
 	} {
-		api.fixed["GET /v1/federation/peers"] = peers(peer("stk_1", "globex", `,"capabilities":{"grants":`+grants+`}`))
+		api.fixed["GET /v1/federation/peers"] = peers(peer("stk_1", "globex", `,"verdict":{"code":"no_grant"},"capabilities":{"grants":`+grants+`}`))
 		contains(t, b.page(base+"/partners/globex"), want...)
 	}
 }

@@ -20,8 +20,6 @@ type peerView struct {
 	peerLine
 	// Partner holds only this node.
 	Partner *partners.Partner
-	// Advice is the command that removes what is in the way, if there is one.
-	Advice string
 	// Limits are those that were agreed on.
 	Limits []pair
 	// Targets are those of the tenant's routes that lead to the node's organisation.
@@ -55,9 +53,6 @@ func (q *request) showPeer() error {
 	v := peerView{peerLine: lineOf(p), Partner: &partners.Partner{Name: p.Organization, Nodes: []client.KnownPeer{*p}}}
 	if p.PeeringID != "" {
 		v.Targets = targets.Read(q.ui(), "").AtPeer(p.Organization)
-	}
-	if p.PeeringID != "" && p.State == "suspended" {
-		v.Advice = "agentos peerings resume " + shellQuote(p.PeeringID)
 	}
 	agreed := p.Agreement
 	if agreed == nil {

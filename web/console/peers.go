@@ -48,7 +48,9 @@ type peerLine struct {
 }
 
 // Bad reports whether the node has a problem. A missing grant is no problem: a peer may only send us runs.
-func (l peerLine) Bad() bool { return l.Status != peerstate.Usable && l.Status != peerstate.NoGrant }
+func (l peerLine) Bad() bool { return peerstate.Faulty(l.KnownPeer) }
+
+func (l peerLine) responds() bool { return l.State == "admitted" && l.Reachable }
 
 // organization is one organisation, with its nodes and the tenant's runs that crossed the border to or from it.
 type organization struct {
@@ -58,7 +60,7 @@ type organization struct {
 	Out    int // runs that work there
 	In     int // runs from there that work here
 	Usable int // nodes without a problem
-	// Fault is set if none of the nodes responds, or if the tenant's runs fail there.
+	// Fault is set if none of the nodes takes runs, or if the runs of one of the tenant's routes are refused or fail there.
 	Fault string
 }
 
@@ -104,22 +106,26 @@ func (q *request) markFaults(orgs []*organization) {
 	for _, o := range orgs {
 		o.Fault = results.PeerFault(o.Name)
 		for i := range o.Nodes {
-			o.Nodes[i].Fault = o.Fault
+			if !o.Nodes[i].Bad() { // otherwise its status says so
+				o.Nodes[i].Fault = o.Fault
+			}
 		}
 
-		if o.unreachable() { // the nodes' own status says so
+		switch responding := slices.IndexFunc(o.Nodes, peerLine.responds); {
+		case o.unreachable():
 			o.Fault = "unreachable"
+		case o.Usable == 0 && responding >= 0:
+			o.Fault = o.Nodes[responding].Status
 		}
 	}
 }
 
 // unreachable reports whether an organisation is paired, and none of its nodes responds.
 func (o *organization) unreachable() bool {
-	responds := func(n peerLine) bool { return n.State == "admitted" && n.Reachable }
 	silent := func(n peerLine) bool { return n.Status == "unreachable" }
 
 	expected := len(o.Nodes) == 0 || slices.ContainsFunc(o.Nodes, silent)
-	return expected && !slices.ContainsFunc(o.Nodes, responds)
+	return expected && !slices.ContainsFunc(o.Nodes, peerLine.responds)
 }
 
 // peers returns the nodes that this node knows, and the addresses that don't respond.
@@ -209,20 +215,17 @@ func (q *request) flows(ctx context.Context, orgs []*organization) (looked int, 
 // lineOf returns a peer with its status: whether runs can go there, or else what is in the way.
 func lineOf(p *client.KnownPeer) peerLine {
 	l := peerLine{KnownPeer: p, Status: peerstate.Of(p), Gist: p.Reason}
-	switch l.Status {
-	case "unknown":
-		l.Gist = cmp.Or(l.Gist, "The node hasn’t reported its capabilities yet.")
-	case peerstate.NoGrant:
-		l.Gist = cmp.Or(l.Gist, "This peer hasn’t granted you the right to run its agents.")
-	case "not usable":
-		for _, m := range p.Agreement.Missing {
-			l.Gist = cmp.Or(l.Gist, m.Reason)
+	if p.Verdict.Blocks() {
+		l.Gist = cmp.Or(l.Gist, p.Verdict.Message)
+		if p.Verdict.NeedsConsent() {
+			l.Gist += " Runs are refused until the price is accepted."
 		}
-	case peerstate.Usable:
-		l.Gist = cmp.Or(l.Gist, abilities(p.Capabilities))
-		if p.Idle {
-			l.Gist = "This peer is idle, so it is polled once a minute. " + l.Gist
-		}
+		return l
+	}
+
+	l.Gist = cmp.Or(l.Gist, abilities(p.Capabilities))
+	if p.Idle {
+		l.Gist = "This peer is idle, so it is polled once a minute. " + l.Gist
 	}
 	return l
 }

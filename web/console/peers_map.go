@@ -266,8 +266,12 @@ func (o *organization) faultText() string {
 		return "✕ offer unavailable"
 	case "avoided":
 		return "✕ avoided by routes"
+	case "failing":
+		return "✕ runs are failing"
+	case "price changed", "terms not accepted":
+		return "✕ price not accepted"
 	}
-	return "✕ runs are failing"
+	return "✕ " + o.Fault
 }
 
 // summary counts an organisation's nodes, and names the contract that was negotiated with them.

@@ -12,7 +12,7 @@ import (
 func peer(stackID, organization, more string) string {
 	return fmt.Sprintf(`{"stack_id":%q,"organization":%q,"source":"peering","state":"admitted","reachable":true,"free_slots":7,"peering_id":"prg_1",
 		"capabilities":{"supports":{"runs_forward":true,"tool_hosting":false},"agents":[{"agent_id":"agt_x"}],"contract":{"min":"1.2","max":"1.2"}},
-		"agreement":{"usable":true,"contract":"1.2","features":["runs_forward"],"missing":[]}%s}`, stackID, organization, more)
+		"verdict":{"code":"ok"},"agreement":{"usable":true,"contract":"1.2","features":["runs_forward"],"missing":[]}%s}`, stackID, organization, more)
 }
 
 func peers(list ...string) string {
@@ -84,12 +84,14 @@ func TestPeers_MapOfOutage(t *testing.T) {
 
 func TestPeers_Peer(t *testing.T) {
 	b, base := signedIn(t, of(map[string]string{
-		"GET /v1/federation/peers/stk_g": `{"peer":` + peer("stk_g", "globex", `,"state":"suspended"`) + `}`,
+		"GET /v1/federation/peers/stk_g": `{"peer":` + peer("stk_g", "globex", `,"state":"suspended",
+			"verdict":{"code":"suspended","remedy":"agentos peerings resume globex"}`) + `}`,
 		"GET /v1/federation/peers/stk_d": `{"peer":` + peer("stk_d", "globex", `,"reachable":false,"agreement":{"usable":true,"contract":"1.2"}`) + `}`,
-		"GET /v1/federation/peers/stk_m": `{"peer":` + peer("stk_m", "globex", `,"free_slots":8,"agreement":{"usable":false,"missing":[{"name":"runs_forward","reason":"It is too old."}]}`) + `}`,
+		"GET /v1/federation/peers/stk_m": `{"peer":` + peer("stk_m", "globex", `,"free_slots":8,
+			"verdict":{"code":"incompatible","message":"It is too old."},"agreement":{"usable":false,"missing":[{"name":"runs_forward","reason":"It is too old."}]}`) + `}`,
 		"GET /v1/federation/peers":       peers(),
 	}))
-	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume prg_1") ||
+	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume globex") ||
 		!strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
 		t.Errorf("the peer is\n%s", page)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -28,6 +29,8 @@ type PlacedRun struct {
 	CreatedAt, CompletedAt time.Time
 	// CostNUSD includes the runs below this one.
 	CostNUSD int64
+	// Obstructed says that the run has failed because of the target's outage, its price or its budget.
+	Obstructed bool
 
 	keys state.Keys
 }
@@ -139,7 +142,18 @@ func (p *Placements) read(k state.Keys) (*PlacedRun, error) {
 
 	placed.Target = *f.Target()
 	placed.Target.RouteID = f.RouteID
+	placed.Obstructed = st.Status == run.Failed && isObstructed(f)
 	return placed, nil
+}
+
+// isObstructed reports whether a run's target was lost, never took the run, or refused it for a price or a budget.
+func isObstructed(f *run.Forwarding) bool {
+	if f.Phase != run.Held {
+		return f.Lost
+	}
+
+	last := f.LastRefusal
+	return last == nil || last.Code == fault.Unavailable || last.Reason != "" || last.ResetsAt != nil
 }
 
 // keptByOrigin reports whether the tenant's own budget or policy, and no target, has kept a run from starting.

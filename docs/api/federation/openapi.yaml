@@ -3183,6 +3183,7 @@ components:
         free_slots: {type: integer, minimum: 0, description: How many runs it said it could begin at once.}
         idle: {type: boolean, description: "Present if the peering is idle: the peer is polled only once a minute."}
         reason: {type: string, description: Why it is not reachable or not usable.}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
         card: {$ref: "#/components/schemas/SeenCard"}
         namesakes: {type: array, items: {type: string}, description: "The other peers, as `ORG/NODE`, to which the requested name applies."}
     Unreachable:
@@ -4246,6 +4247,7 @@ components:
         timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
         route_id: {$ref: "../common.yaml#/components/schemas/Name"}
         accepted: {$ref: "../common.yaml#/components/schemas/Terms"}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
     CatalogAnswer:
       type: object
       required: [entries, next_cursor, tenant_id, correlation_id]
@@ -4465,6 +4467,7 @@ components:
         stack_id: {type: string, description: Empty for a place that nobody here knows.}
         organization: {type: string}
         chosen: {type: boolean}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
         reasons:
           type: array
           items:

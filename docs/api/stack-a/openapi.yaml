@@ -7339,6 +7339,7 @@ components:
       properties:
         name: {type: string, description: "`local`, `ORG`, `NODE` or `ORG/NODE`."}
         organization: {type: string, description: Set if the target is a peer.}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
         states:
           type: array
           items: {type: string}
@@ -7462,6 +7463,7 @@ components:
               stack_id: {type: string}
               organization: {type: string}
               chosen: {type: boolean}
+              verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
               reasons:
                 type: array
                 items:

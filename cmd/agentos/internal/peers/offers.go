@@ -163,7 +163,7 @@ func entryState(e *client.CatalogEntry) string {
 	health := peerstate.EntryHealth(e)
 
 	switch {
-	case health == peerstate.Healthy:
+	case health == peerstate.Healthy, string(health) == e.State:
 		return e.State
 	case health.Bad() && e.State == "available":
 		return string(health)
@@ -256,7 +256,11 @@ func entryRows(t *cli.Table, e *client.CatalogEntry) {
 		t.Row("time limit", "not stated by the seller")
 	}
 	t.Row("state", entryState(e))
-	if health := peerstate.EntryHealth(e); health != peerstate.Healthy {
+	if e.Verdict.Blocks() {
+		for _, f := range reasonFacts(e.Verdict) {
+			t.Row(f.name, f.value)
+		}
+	} else if health := peerstate.EntryHealth(e); health != peerstate.Healthy {
 		t.Row("health", health.Explain(e.Organization))
 	}
 	if e.Accepted != nil {

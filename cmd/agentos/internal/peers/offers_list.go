@@ -17,8 +17,8 @@ func offersListCommand(a *cli.App) *cobra.Command {
 	var agentName string
 	cmd := &cobra.Command{
 		Use: "list", Short: "List what peers offer to the tenant, or with --own what you offer",
-		Long: `List what peers offer to the tenant. The state says whether you have accepted an offer, and marks it as unavailable
-if the peer expects runs to fail, or as unreachable if the peer doesn't respond.
+		Long: `List what peers offer to the tenant. The state says whether you have accepted an offer. It also names what keeps your
+route's runs from the peer, such as unreachable or budget_exhausted, or says unavailable if the peer expects runs to fail.
 
 With --agent, the table compares all offers of one agent: healthy offers come first, and among them the lowest price per run.`,
 		Example: "  agentos offers list\n  agentos offers list --agent agt_translate\n  agentos offers list --own",

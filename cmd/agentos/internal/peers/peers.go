@@ -56,7 +56,7 @@ func peersListCommand(a *cli.App) *cobra.Command {
 	return list.Command(a, &cobra.Command{
 		Use: "list", Short: "List known nodes, and addresses that don't respond",
 		Long: `List the known nodes: those of this cluster and of paired organisations, with their states and
-capabilities. Runs can go to a node that is usable: it responds, is compatible, and has granted you runs.
+capabilities. Runs can go to a node that is usable: otherwise its state says what is in the way.
 Organisations that a peer introduces come last, in the state seen; "peerings request" asks one of them for a peering.
 Addresses that don't respond are named below.`,
 		Example: "  agentos peers list\n  agentos peers list --output json",

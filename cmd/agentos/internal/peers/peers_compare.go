@@ -12,16 +12,13 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
-// usable says whether runs can go to a peer now: it is admitted and reachable, the agreement with it
-// suffices, and it has granted runs.
+// usable says in a word whether runs can go to a peer now.
 func usable(p *client.KnownPeer) string {
-	switch {
-	case p.State != "admitted" || !p.Reachable:
-		return "no"
-	case p.Agreement == nil:
-		return "unknown"
-	case peerstate.Of(p) == peerstate.Usable:
+	switch peerstate.Of(p) {
+	case peerstate.Usable:
 		return "yes"
+	case peerstate.Reachable:
+		return "unknown"
 	}
 	return "no"
 }

@@ -28,8 +28,8 @@ The command shows the peer's last report, and contacts no peer; "peers check" te
 whatever it shows.
 
 PEER is ORG, ORG/NODE or NODE. For ORG, the table lists all nodes; the rest, and the JSON output, describe the most
-available one. In the JSON output, agreement.usable is only the result of the negotiation; capabilities.grants says
-whether you may run agents there.`,
+available one. In the JSON output, verdict says whether runs get through; agreement.usable is only the result of the
+negotiation.`,
 		Example: "  agentos peers get globex\n  agentos peers get globex/stk_globex_node_01 --output json",
 		Args:    cli.ExactArgs(1, "one peer"),
 		RunE: a.Connected(cli.RoleAny, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
@@ -74,6 +74,8 @@ type peerReport struct {
 	// silent lists the organisation's addresses that don't respond, and that no known node has.
 	silent []client.AwayPeer
 	runs   []routedRuns
+	// tenantID is the tenant whose routes are in runs.
+	tenantID string
 }
 
 // loadNodes finds the other nodes of the peer's cluster.
@@ -156,16 +158,11 @@ func (r *peerReport) printNodes() error {
 
 	for _, n := range r.nodes {
 		n.Idle = false // the age has its own column
-		state := cli.PeerState(&n)
-		if state == "usable" && !n.Ready {
-			state = "not ready"
-		}
-
 		if n.StackID == r.peer.StackID && !n.Reachable {
 			n.Reason = "" // it is shown above the table
 		}
 
-		t.Row(n.StackID, state, n.Region, n.Build.Version, cli.PeerAge(&n), n.Address, n.Reason)
+		t.Row(n.StackID, cli.PeerState(&n), n.Region, n.Build.Version, cli.PeerAge(&n), n.Address, n.Reason)
 	}
 
 	for _, away := range r.silent {

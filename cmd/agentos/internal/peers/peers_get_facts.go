@@ -62,9 +62,22 @@ func (r *peerReport) nodeTopics() []topic {
 // verdictFacts says who the peer is, and whether runs can go there.
 func (r *peerReport) verdictFacts() []fact {
 	p := r.peer
-	list := []fact{{"organisation", p.Organization}, {"usable", usableWithReason(p)}}
+	list := []fact{{"organisation", p.Organization}, {"usable", usable(p)}}
+	if p.Verdict.Blocks() && !r.comparing {
+		list = append(list, reasonFacts(p.Verdict)...)
+	}
+
 	if r.all || !p.Reachable {
 		list = append(list, fact{"reachable", cli.YesNo(p.Reachable, p.Reason)})
+	}
+	return list
+}
+
+// reasonFacts says why a verdict blocks runs, and what helps.
+func reasonFacts(v *client.TargetVerdict) []fact {
+	list := []fact{{"  reason", v.Code + ": " + v.Message}}
+	if v.Remedy != "" {
+		list = append(list, fact{"  remedy", v.Remedy})
 	}
 	return list
 }
@@ -87,23 +100,6 @@ func (r *peerReport) identityFacts() []fact {
 		{"state", p.State},
 		{"peering", p.PeeringID},
 	}
-}
-
-// usableWithReason is like usable, and says why a peer that responds can't take runs.
-func usableWithReason(p *client.KnownPeer) string {
-	verdict := usable(p)
-
-	switch {
-	case verdict != "no" || !p.Reachable:
-		return verdict
-	case p.State != "admitted":
-		return "no: the peering is " + p.State
-	case !p.Agreement.Usable:
-		return "no: the negotiation failed"
-	case len(p.Capabilities.Grants) == 0:
-		return "no: nothing granted"
-	}
-	return "no: no grant allows runs"
 }
 
 // agreementTopics describes the result of the negotiation. It names each feature once.
@@ -302,7 +298,7 @@ func (r *peerReport) offerTopics() (topics []topic) {
 }
 
 func (r *peerReport) offerHealth(o *client.OfferSummary) string {
-	health := peerstate.ReportedHealth(r.peer, o)
+	health := peerstate.ReportedHealth(r.peer, o, r.verdictOn(o))
 	if health == peerstate.HealthUnknown {
 		return "unknown"
 	}
@@ -313,7 +309,7 @@ func (r *peerReport) offerHealth(o *client.OfferSummary) string {
 func (r *peerReport) moreOffers(rest []client.OfferSummary) string {
 	unavailable := 0
 	for i := range rest {
-		if peerstate.ReportedHealth(r.peer, &rest[i]) == peerstate.Unavailable {
+		if peerstate.ReportedHealth(r.peer, &rest[i], nil) == peerstate.Unavailable {
 			unavailable++
 		}
 	}

@@ -3,19 +3,25 @@ package peers
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
 // routedRuns are the state and the results of one route's target at the peer.
 type routedRuns struct {
-	route string
+	route, agentID string
 	client.TargetStats
+}
+
+func (r *routedRuns) states() string {
+	return strings.Join(peerstate.TargetStates(&r.TargetStats), ", ")
 }
 
 // loadRuns reads the figures of the caller's runs at the peer, those with a fault first. The report
@@ -30,10 +36,16 @@ func (r *peerReport) loadRuns(ctx context.Context) {
 		r.app.Say("warning: failed to read the results of your runs: %s", cli.Escape(fault.Of(err).Message))
 	}
 
+	var answer struct {
+		TenantID string `json:"tenant_id"`
+	}
+	_ = json.Unmarshal(r.conn.Body(), &answer) // without the tenant, no offer gets a route's verdict
+	r.tenantID = answer.TenantID
+
 	var healthy []routedRuns
 	for _, route := range stats {
 		for _, target := range route.Targets {
-			runs := routedRuns{*cmp.Or(route.RouteID, new("(none)")), target}
+			runs := routedRuns{*cmp.Or(route.RouteID, new("(none)")), route.AgentID, target}
 			if target.Name != target.Organization {
 				runs.route += " to " + target.Name
 			}
@@ -53,14 +65,35 @@ func (r *peerReport) loadRuns(ctx context.Context) {
 	r.runs = append(r.runs, healthy...)
 }
 
-// faultFacts says that runs don't get through although the peer responds.
-func (r *peerReport) faultFacts() []fact {
-	if len(r.runs) == 0 || r.runs[0].Healthy() || !r.peer.Reachable {
+// faultFacts names the routes whose runs don't get through or fail, although others may.
+func (r *peerReport) faultFacts() (list []fact) {
+	if !r.peer.Reachable || r.peer.Verdict.Blocks() {
 		return nil
 	}
 
-	worst := r.runs[0]
-	return []fact{{"problem", strings.Join(worst.States, ", ") + " for the route " + worst.route}}
+	for i := range r.runs {
+		runs := &r.runs[i]
+		omitted := i == maxRoutes && !r.all
+		if runs.Healthy() || omitted {
+			break
+		}
+
+		list = append(list, fact{"problem", runs.states() + " for the route " + runs.route})
+		if runs.Verdict.Blocks() {
+			list = append(list, reasonFacts(runs.Verdict)...)
+		}
+	}
+	return list
+}
+
+// verdictOn returns the verdict of the route that uses an offer, or nil.
+func (r *peerReport) verdictOn(o *client.OfferSummary) *client.TargetVerdict {
+	for i := range r.runs {
+		if o.TenantID == r.tenantID && r.runs[i].agentID == o.AgentID {
+			return r.runs[i].Verdict
+		}
+	}
+	return nil
 }
 
 func (r *peerReport) printRuns() error {
@@ -85,7 +118,7 @@ func (r *peerReport) printRuns() error {
 			cost = "$" + cli.FormatDollars(*runs.CostUSD)
 		}
 
-		t.Row(runs.route, strings.Join(runs.States, ", "), runs.Runs, runs.Completed, runs.Failed, median, cost)
+		t.Row(runs.route, runs.states(), runs.Runs, runs.Completed, runs.Failed, median, cost)
 	}
 
 	fmt.Fprintln(r.app.Out)

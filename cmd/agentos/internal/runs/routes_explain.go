@@ -172,17 +172,32 @@ func judged(c *client.Candidate) (verdict string, reasons []client.Reason) {
 		}
 	}
 	if len(reasons) > 0 {
-		return "no", reasons
+		return "no", append(reasons, verdictReason(c.Verdict)...)
 	}
 	for _, r := range c.Reasons {
 		if r.Check == "route" || r.Check == "live" || r.Check == "subcontracting" {
 			reasons = append(reasons, r)
 		}
 	}
+
+	reasons = append(reasons, verdictReason(c.Verdict)...)
 	if c.Chosen {
 		return "yes", reasons
 	}
 	return "next", reasons
+}
+
+// verdictReason returns a line with the code and the remedy of a verdict that blocks runs.
+func verdictReason(v *client.TargetVerdict) []client.Reason {
+	if !v.Blocks() {
+		return nil
+	}
+
+	detail := v.Code
+	if v.Remedy != "" {
+		detail += "; remedy: " + v.Remedy
+	}
+	return []client.Reason{{Check: "verdict", Detail: detail}}
 }
 
 // groupRows prints the candidates, those of an organisation that have the same reasons together.

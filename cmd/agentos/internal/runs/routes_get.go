@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -18,8 +19,9 @@ func routesGetCommand(a *cli.App) *cobra.Command {
 		Long: `Show one route. Below it, each target has its state and the results of its part of the route's newest 200 runs.
 A run that was replaced counts as failed at its target. The durations are those of completed runs.
 
-A target is healthy unless it is unreachable, ineligible ("routes explain" says why), avoided by this member,
-unavailable according to the peer, or failing: at least three of its last ten runs have failed.
+If a run wouldn't get through to a target now, its state says why, such as unreachable or price_changed, and a warning
+names the command that helps. Recent failures are shown beside that: a target may be avoided by this member, unavailable
+according to the peer, or failing: at least three of its last ten runs have failed.
 
 The JSON and YAML output is the route's definition, which "routes put --file" and "apply" accept.
 Programs get the figures from GET /v1/route-stats.`,
@@ -70,7 +72,7 @@ func printTargets(a *cli.App, stats *client.RouteStats) error {
 			cost = "$" + cli.FormatDollars(*target.CostUSD)
 		}
 
-		states := strings.Join(target.States, ", ")
+		states := strings.Join(peerstate.TargetStates(&target), ", ")
 		t.Row(target.Name, states, share, target.Runs, target.Completed, target.Failed, median, p95, cost)
 	}
 	return t.Flush()

@@ -17,13 +17,7 @@ import (
 const maxNames = 50
 
 // State returns the state of one of the partner's nodes.
-func (*Partner) State(node client.KnownPeer) string {
-	state := peerstate.Of(&node)
-	if state == peerstate.Usable && !node.Ready {
-		return "not ready"
-	}
-	return state
-}
+func (*Partner) State(node client.KnownPeer) string { return peerstate.Of(&node) }
 
 // Silent returns the addresses that don't respond, and that belong to no known node.
 func (p *Partner) Silent() []client.AwayPeer {
@@ -59,26 +53,6 @@ func (*Negotiation) FeaturesPage() string { return peerstate.FeaturesPage }
 
 // Effect says what the lack of a feature prevents, or returns "".
 func (*Negotiation) Effect(feature string) string { return peerstate.WithoutFeature(feature) }
-
-// Obstacle says in a clause why no runs can be sent to the partner, or returns "".
-func (p *Partner) Obstacle() string {
-	node := p.Best()
-	if node == nil {
-		return "none of its nodes has responded"
-	}
-
-	switch state := peerstate.Of(node); {
-	case state == peerstate.Usable:
-		return ""
-	case state == peerstate.NoGrant:
-		return "no grant allows runs"
-	case node.State != "admitted":
-		return "the peering is " + node.State
-	case !node.Reachable:
-		return "none of its nodes responds"
-	}
-	return "no protocol has been agreed"
-}
 
 // Negotiation returns the result of the negotiation with the partner's best node, or nil.
 func (p *Partner) Negotiation() *Negotiation {

@@ -65,8 +65,8 @@ func OfferBadges(state string, health peerstate.Health) (badges []string) {
 		badges = append(badges, strings.ReplaceAll(state, "_", " "))
 	}
 
-	if health != peerstate.Healthy {
-		badges = append(badges, string(health))
+	if health != peerstate.Healthy && string(health) != state {
+		badges = append(badges, strings.ReplaceAll(string(health), "_", " "))
 	}
 	return badges
 }
@@ -200,7 +200,7 @@ func (v *partnerView) readBought(q *ui.Request) {
 	ctx, cancel := context.WithTimeout(q.Context(), catalogTime)
 	defer cancel()
 	for i, o := range n.Capabilities.Offers {
-		p := purchase{OfferSummary: o, Badges: OfferBadges("", peerstate.ReportedHealth(n, &o))}
+		p := purchase{OfferSummary: o, Badges: OfferBadges("", peerstate.ReportedHealth(n, &o, nil))}
 		if o.TenantID == q.TenantID && i < client.DefaultLimit && q.May("agents:read") {
 			p.Entry, _ = q.API.GetCatalogEntry(ctx, v.Buyer, o.AgentID) // the summary has the price
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/web/console/internal/targets"
 	"github.com/nexixai/agentos/web/console/internal/ui"
@@ -60,16 +61,22 @@ type Partner struct {
 	Fault string
 }
 
-func usable(n client.KnownPeer) bool {
-	return n.State == "admitted" && n.Reachable && n.Agreement != nil && n.Agreement.Usable
-}
-
-// Best returns the node that speaks for the partner, or nil.
+// Best returns the node that speaks for the partner, or nil: one that takes runs, or else one that responds.
 func (p *Partner) Best() *client.KnownPeer {
 	if len(p.Nodes) == 0 {
 		return nil
 	}
-	return &p.Nodes[max(slices.IndexFunc(p.Nodes, usable), 0)]
+
+	for _, good := range []func(client.KnownPeer) bool{
+		func(n client.KnownPeer) bool { return peerstate.Of(&n) == peerstate.Usable },
+		func(n client.KnownPeer) bool { return n.Reachable && n.Ready },
+		func(n client.KnownPeer) bool { return n.Reachable },
+	} {
+		if i := slices.IndexFunc(p.Nodes, good); i >= 0 {
+			return &p.Nodes[i]
+		}
+	}
+	return &p.Nodes[0]
 }
 
 // Health is a word for a badge.
@@ -77,12 +84,10 @@ func (p *Partner) Health() string {
 	switch n := p.Best(); {
 	case n == nil && len(p.Away) == 0:
 		return "pending"
-	case n != nil && n.State != "admitted":
-		return n.State
-	case n == nil || !n.Reachable:
+	case n == nil:
 		return "unreachable"
-	case !usable(*n):
-		return "not usable"
+	case peerstate.Faulty(n):
+		return peerstate.Of(n)
 	}
 	return "reachable"
 }
@@ -148,7 +153,10 @@ func (d *Directory) MarkFaults(q *ui.Request) {
 	var impaired, others []*Partner
 
 	for _, p := range d.Partners {
-		p.Fault = results.PeerFault(p.Name)
+		if p.Health() == "reachable" { // otherwise its health says so
+			p.Fault = results.PeerFault(p.Name)
+		}
+
 		if p.impaired() {
 			impaired = append(impaired, p)
 		} else {

@@ -7,8 +7,10 @@ import (
 	"embed"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -39,6 +41,15 @@ type Row struct {
 	RouteID, AgentID string
 	// RouteRuns is the number of runs at all of the route's targets.
 	RouteRuns int
+}
+
+// Badges returns the target's states in words.
+func (r Row) Badges() []string {
+	states := peerstate.TargetStates(&r.TargetStats)
+	for i := range states {
+		states[i] = strings.ReplaceAll(states[i], "_", " ")
+	}
+	return states
 }
 
 // Percent returns the target's share of the route's runs.
@@ -125,6 +136,11 @@ func (t *Table) AtPeer(organization string) *Table {
 	return part
 }
 
+// Blocked reports whether any target can't take runs.
+func (t *Table) Blocked() bool {
+	return t != nil && slices.ContainsFunc(t.Rows, func(r Row) bool { return r.Verdict.Blocks() })
+}
+
 // RouteFaults returns the states of a route's targets that aren't healthy, such as "globex: failing".
 func (t *Table) RouteFaults(routeID string) (faults []string) {
 	if t == nil {
@@ -133,22 +149,24 @@ func (t *Table) RouteFaults(routeID string) (faults []string) {
 
 	for _, r := range t.Rows {
 		if r.RouteID == routeID && !r.Healthy() {
-			faults = append(faults, r.Name+": "+r.States[0])
+			faults = append(faults, r.Name+": "+r.Badges()[0])
 		}
 	}
 	return faults
 }
 
-// PeerFault returns the state that says that runs fail at an organisation although it responds, or "".
+// PeerFault returns the state that says that a route's runs are refused or fail at an organisation although
+// it responds, or "".
 func (t *Table) PeerFault(organization string) string {
 	if t == nil {
 		return ""
 	}
 
-	for _, state := range []string{"failing", "unavailable", "avoided"} {
-		has := func(r Row) bool { return r.Organization == organization && slices.Contains(r.States, state) }
-		if slices.ContainsFunc(t.Rows, has) {
-			return state
+	for _, state := range []string{"ineligible", "failing", "unavailable", "avoided"} {
+		for _, r := range t.Rows {
+			if i := slices.Index(r.States, state); i >= 0 && r.Organization == organization {
+				return r.Badges()[i]
+			}
 		}
 	}
 	return ""
