@@ -54,9 +54,12 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 	if stored["url"] != nil {
 		shown["url"] = stored["url"]
 	}
+	if sent["oauth"] != nil { // a new secret goes where the former went
+		sent["oauth"] = maskOAuth(sent["oauth"])
+	}
 	for _, harmless := range []string{
 		"signing_secret", "headers", "timeout_ms", "tools", "max_data_classification", "failed_is_crash",
-		"share_memory", "stateless", "repeat_message",
+		"share_memory", "stateless", "repeat_message", "region", "per_call_usd", "card_key", "unchecked_body",
 	} {
 		delete(sent, harmless)
 		delete(shown, harmless)

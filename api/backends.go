@@ -216,6 +216,8 @@ func (c *call) listTiers() error {
 	if err != nil {
 		return err
 	}
+	c.w.Header().Set("ETag", `"`+all[0].Edition+`"`)
+
 	page, next, err := pageOf(c, "tiers", limit, all, func(t backend.Tier) string { return t.Tier })
 	if err != nil {
 		return err

@@ -68,11 +68,16 @@ func Edition(updated time.Time) string { return updated.UTC().Format(time.RFC333
 // Unchanged returns fault.Conflict unless the definition that is about to change has one of the editions that b demands. noun is its kind,
 // exists whether there is one, and updated when that was changed last. It is for commands: only there can nobody else be faster.
 func (b By) Unchanged(noun string, exists bool, updated time.Time) error {
+	return b.HasEdition(noun, exists, Edition(updated))
+}
+
+// HasEdition is Unchanged for a definition whose present edition isn't a time.
+func (b By) HasEdition(noun string, exists bool, present string) error {
 	fits := func(edition string) bool {
 		if edition == NoEdition {
 			return !exists
 		}
-		return exists && (edition == AnyEdition || edition == Edition(updated))
+		return exists && (edition == AnyEdition || edition == present)
 	}
 	etags := strings.Split(b.Editions, ",")
 	switch {

@@ -19,7 +19,8 @@ const (
 	purpose    = "the settings of the file bucket"
 	field      = "file_bucket.s3"
 
-	defaultGrace = 7 * 24 * time.Hour
+	// DefaultGrace is how long the objects of deleted files stay, unless the settings name a period.
+	DefaultGrace = 7 * 24 * time.Hour
 )
 
 // Settings say where the bucket is.
@@ -43,7 +44,7 @@ func readSettings(r storage.Reader) (*Settings, error) {
 }
 
 func (v *Settings) grace() time.Duration {
-	return cmp.Or(time.Duration(v.GraceSeconds)*time.Second, defaultGrace)
+	return cmp.Or(time.Duration(v.GraceSeconds)*time.Second, DefaultGrace)
 }
 
 // state is what the store says about the bucket as a whole.
@@ -121,7 +122,8 @@ func (s *Service) prepare(ctx context.Context, s3 backup.S3) (v *Settings, err e
 		return nil, err
 	}
 	if s3.Credentials == "" && s3.SecretKey == nil {
-		return nil, fault.Invalid(field+".secret_access_key", "secret_access_key is required when an access key id is set.")
+		return nil, fault.Invalid(field+".secret_access_key",
+			"secret_access_key is required when setting or changing the endpoint or access key id.")
 	}
 	if s.o.Seal == nil || s.o.CheckSeal != nil && s.o.CheckSeal(ctx) != nil {
 		return nil, errSealKey()
@@ -151,6 +153,9 @@ func (s *Service) Put(
 		return cmp.Or(err, RequireWritable(r))
 	})
 	if err == nil {
+		err = s.keepSecret(&by, &s3, old)
+	}
+	if err == nil {
 		v, err = s.prepare(ctx, s3)
 	}
 	if err != nil {
@@ -170,6 +175,25 @@ func (s *Service) Put(
 		_ = s.confirmOwner(ctx) // the settings are in force; the leader's task reports what still fails
 	}
 	return isNew, index, err
+}
+
+// keepSecret gives s3 the stored secret if it has none, and the same endpoint and access key. It then
+// gives by a precondition, so that the put can't bring back a secret that is replaced meanwhile.
+func (s *Service) keepSecret(by *tenancy.Actor, s3 *backup.S3, old *Settings) error {
+	hasCredentials := s3.SecretKey != nil || s3.SessionToken != nil || s3.Credentials != ""
+	if hasCredentials || old == nil || old.S3.Endpoint != s3.Endpoint || old.S3.AccessKeyID != s3.AccessKeyID {
+		return nil
+	}
+
+	stored, err := old.S3.Unseal(s.o.Seal, purpose)
+	if err != nil {
+		return errSealKey()
+	}
+
+	s3.SecretKey = stored.SecretKey
+	s3.SessionToken = stored.SessionToken
+	by.Editions = cmp.Or(by.Editions, tenancy.Edition(old.UpdatedAt))
+	return nil
 }
 
 // confirmOwner overrules the heartbeat and the markers of other copies.

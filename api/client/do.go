@@ -273,10 +273,12 @@ func (c *Client) sendTo(ctx context.Context, base, credential string, r Request,
 	if r.after > 0 {
 		set("Last-Event-ID", strconv.FormatUint(r.after, 10))
 	}
-	switch r.Method {
-	case http.MethodPost:
+	if r.Method == http.MethodPost {
 		set("Idempotency-Key", c.call.IdempotencyKey)
-	case http.MethodPut, http.MethodPatch, http.MethodDelete:
+	}
+	changes := r.Method == http.MethodPut || r.Method == http.MethodPatch || r.Method == http.MethodDelete
+	putsOffer := r.Method == http.MethodPost && r.Path == "/v1/federation/offers"
+	if changes || putsOffer {
 		set("If-Match", c.call.IfMatch)
 		set("If-None-Match", c.call.IfNoneMatch)
 	}

@@ -326,8 +326,9 @@ type OfferUse struct {
 	// another organisation.
 	NoFiles bool `json:"no_files,omitempty"`
 	Files   bool `json:"-"`
-	// History makes the tool's calls in one run a conversation.
-	History bool `json:"history,omitempty"`
+	// History and NoHistory are such a pair for making the tool's calls in one run a conversation.
+	History   bool `json:"history,omitempty"`
+	NoHistory bool `json:"-"`
 	// The following refuse an offer that has changed since it was shown to a person.
 	ExpectAnnounced *Terms `json:"expect_announced,omitempty"`
 	ExpectTerms     *Terms `json:"expect_terms,omitempty"`
@@ -340,6 +341,7 @@ type offerUseBody struct {
 	NoClientTools *bool `json:"no_client_tools,omitempty"`
 	RestoreValues *bool `json:"restore_values,omitempty"`
 	NoFiles       *bool `json:"no_files,omitempty"`
+	History       *bool `json:"history,omitempty"`
 }
 
 func (u *OfferUse) body() offerUseBody {
@@ -348,6 +350,7 @@ func (u *OfferUse) body() offerUseBody {
 		NoClientTools: sent(u.NoClientTools, u.ClientTools),
 		RestoreValues: sent(u.RestoreValues, u.NoRestoreValues),
 		NoFiles:       sent(u.NoFiles, u.Files),
+		History:       sent(u.History, u.NoHistory),
 	}
 }
 

@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -157,7 +160,43 @@ type tierArgs struct {
 	Canary *model.Canary `json:"canary,omitempty"`
 }
 
+// checkEdition evaluates the precondition of a change to a tier.
+func (a tierArgs) checkEdition(r storage.Reader) error {
+	if a.By.Editions == "" {
+		return nil
+	}
+	if checks, err := feature.SafeDefaults.IsOn(r, nil); err != nil || !checks {
+		return err
+	}
+
+	edition, err := tiersEdition(r)
+	if err != nil {
+		return err
+	}
+	return a.By.HasEdition("tier", true, edition)
+}
+
+// tiersEdition returns a digest of the settings of all tiers, which have no time of change.
+func tiersEdition(r storage.Reader) (string, error) {
+	digest := sha256.New()
+
+	for _, tier := range model.Tiers() {
+		for _, key := range []string{tierKeys + tier, canaryKeys + tier} {
+			raw, err := r.Get(key)
+			if err != nil {
+				return "", err
+			}
+			fmt.Fprintf(digest, "%q", raw)
+		}
+	}
+	return hex.EncodeToString(digest.Sum(nil)[:16]), nil
+}
+
 func (a tierArgs) run(tx storage.Tx) error {
+	if err := a.checkEdition(tx); err != nil {
+		return err
+	}
+
 	if a.Models == nil {
 		tx.Delete(tierKeys + a.Tier)
 	} else if err := jsonkv.Set(tx, tierKeys+a.Tier, a.Models); err != nil {

@@ -90,7 +90,7 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	b.reach(ctx, index)
 	d := describe(&done.Record)
 	d.OtherTenants = others
-	warnings = slices.Concat(said, moved, warnings, unlisted, rec.extraBodyWarnings(old))
+	warnings = slices.Concat(said, moved, warnings, unlisted, rec.extraBodyWarnings())
 	return &Connection{Description: d, Warnings: warnings, New: done.New}, index, nil
 }
 

@@ -122,12 +122,19 @@ type Tier struct {
 	Set    bool          `json:"set"`
 	Models []string      `json:"models"`
 	Canary *model.Canary `json:"canary,omitempty"`
+	// Edition is the ETag of the settings of all tiers.
+	Edition string `json:"-"`
 }
 
 // Tiers returns all tiers. Models is nil where nothing is set.
 func (b *Backends) Tiers(ctx context.Context, read storage.Read) (all []Tier, index uint64, err error) {
 	err = b.o.Store.View(ctx, read, func(s storage.Snapshot) error {
 		index = s.Index()
+		edition, err := tiersEdition(s)
+		if err != nil {
+			return err
+		}
+
 		set, err := tiers(s)
 		for _, name := range model.Tiers() {
 			canary, err := s.Get(canaryKeys + name)
@@ -135,7 +142,7 @@ func (b *Backends) Tiers(ctx context.Context, read storage.Read) (all []Tier, in
 				return err
 			}
 			models, ok := set[name]
-			all = append(all, Tier{Tier: name, Set: ok, Models: models, Canary: decodeCanary(canary)})
+			all = append(all, Tier{Tier: name, Set: ok, Models: models, Canary: decodeCanary(canary), Edition: edition})
 		}
 		return err
 	})

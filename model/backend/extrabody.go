@@ -46,22 +46,11 @@ func (r *Record) extraBodies() map[string]json.RawMessage {
 	return bodies
 }
 
-// extraBodyWarnings returns the warnings for a put of r. old is the record that it replaces, or nil.
-func (r *Record) extraBodyWarnings(old *Record) (warnings []string) {
+// extraBodyWarnings returns the warnings for a put of r.
+func (r *Record) extraBodyWarnings() (warnings []string) {
 	bodies := r.extraBodies()
 	for _, name := range slices.Sorted(maps.Keys(bodies)) {
 		warnings = append(warnings, extrabody.Warnings(name, bodies[name])...)
-	}
-	if old == nil {
-		return warnings
-	}
-
-	// A put that only means to change the key must not turn off a guardrail unnoticed.
-	removed := slices.Sorted(maps.Keys(old.extraBodies()))
-	removed = slices.DeleteFunc(removed, func(name string) bool { return bodies[name] != nil })
-	if len(removed) > 0 {
-		warnings = append(warnings, fmt.Sprintf("The extra_body of %s was removed, because a put replaces all model_settings.",
-			fault.Enumerate(removed)))
 	}
 	return warnings
 }

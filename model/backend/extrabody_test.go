@@ -24,7 +24,6 @@ func TestConnect_ExtraBody(t *testing.T) {
 		{`{"n":2}`, 1, "must not set the number of answers"},
 		{`{"a":"` + strings.Repeat("x", 16_000) + `"}`, 9, "must total at most"},
 		{`{"service_tier":"flex"}`, 2, "can change the provider's price"},
-		{`{"a":1}`, 1, "extra_body of m1 was removed"},
 		{`{"a":2}`, 1, ""},
 	} {
 		settings := make(map[string]backend.Settings)

@@ -3,6 +3,7 @@ package offer
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -42,10 +43,10 @@ type Use struct {
 	RestoreValues *bool `json:"restore_values"`
 	// OnFailure sets that field of the route; "" keeps it.
 	OnFailure string `json:"on_failure"`
-	// NoFiles and History are options of a tool: see tool.AgentConfig. Without NoFiles, a tool keeps its
-	// setting, and a new one sends files only within this organisation.
+	// NoFiles and History are options of a tool: see tool.AgentConfig. Nil keeps a tool's
+	// setting, and a new tool sends files only within this organisation.
 	NoFiles *bool `json:"no_files"`
-	History bool  `json:"history"`
+	History *bool `json:"history"`
 	// The following refuse an offer that has changed since it was shown to a person.
 	ExpectAnnounced *negotiation.Terms `json:"expect_announced"`
 	ExpectTerms     *negotiation.Terms `json:"expect_terms"`
@@ -59,7 +60,7 @@ type Used struct {
 	Tool       *agent.Tool           `json:"tool,omitempty"`
 	// Route is the stored form of Definition.
 	Route *placement.Route `json:"-"`
-	// Warnings say if the seller has inherited a class limit from the route's other targets.
+	// Warnings say if the terms have changed, or the seller has inherited a class limit from the route's other targets.
 	Warnings []string `json:"-"`
 }
 
@@ -71,7 +72,7 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 		return nil, 0, fault.Invalid("use.no_redact", "no_redact and policy_id must not both be set.")
 	case u.NoRedact && isTrue(u.RestoreValues):
 		return nil, 0, fault.Invalid("use.no_redact", "no_redact and restore_values must not both be set.")
-	case u.AsTool == "" && (isTrue(u.NoFiles) || u.History):
+	case u.AsTool == "" && (isTrue(u.NoFiles) || isTrue(u.History)):
 		return nil, 0, fault.Invalid("use.as_tool", "The options \"no_files\" and \"history\" require \"as_tool\".")
 	}
 
@@ -118,8 +119,9 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	used.Route = stored
 	used.Definition = stored.Definition()
 	c.relate(ctx, &used.Entry, stored)
+	used.Warnings = termsWarnings(used.Entry, old)
 	if u.MaxDataClassification == "" {
-		used.Warnings = placement.InheritanceWarnings(old, stored)
+		used.Warnings = append(used.Warnings, placement.InheritanceWarnings(old, stored)...)
 	}
 	return used, index, nil
 }
@@ -129,10 +131,62 @@ func isTrue(setting *bool) bool { return setting != nil && *setting }
 // OnlyAccepts reports whether u accepts terms, and changes nothing else about the tenant's routes and tools.
 func (u Use) OnlyAccepts() bool {
 	u.Announced, u.ExpectAnnounced, u.ExpectTerms, u.ExpectDigest = false, nil, nil, ""
-	if !isTrue(u.NoFiles) { // it concerns only as_tool
+	if !isTrue(u.NoFiles) && !isTrue(u.History) { // they concern only as_tool
 		u.NoFiles = nil
+		u.History = nil
 	}
 	return u == Use{}
+}
+
+// acceptsChanges reports whether u accepts an offer that has changed since it was accepted. A use that
+// changes a setting does so only if its sender has seen the terms.
+func (u *Use) acceptsChanges() bool { return u.OnlyAccepts() || u.ExpectTerms != nil }
+
+// accept gives a route's target the terms and details of an offer, as far as u accepts them.
+func (u *Use) accept(t *placement.Target, e *Entry) {
+	if t.Terms == nil || u.acceptsChanges() {
+		t.Terms = new(e.Terms)
+		t.Pinned = e.Details
+
+		stillAnnounced := t.Announced != nil && e.Announced != nil && t.Announced.Terms == e.Announced.Terms
+		if !stillAnnounced {
+			t.Announced = nil
+		}
+	}
+
+	t.Pinned = cmp.Or(t.Pinned, e.Details)
+	if u.Announced && e.Announced != nil {
+		t.Announced = e.Announced
+	}
+}
+
+// termsWarnings says that a use has accepted other terms than those of the route old, or has left a
+// changed offer unaccepted. used is the entry after the use.
+func termsWarnings(used Entry, old *placement.Route) []string {
+	if used.State != InUse {
+		return []string{fmt.Sprintf("The offer has changed, and now has the terms: %s. The accepted terms stay: %s. "+
+			"To accept the change, run 'agentos offers use %s/%s' without other settings.",
+			describeTerms(&used.Terms), describeTerms(used.Accepted), used.Organization, used.AgentID)}
+	}
+
+	former := used
+	former.compare(old)
+	if *former.Accepted == *used.Accepted {
+		return nil
+	}
+	return []string{fmt.Sprintf("The accepted terms have changed from %s to %s.",
+		describeTerms(former.Accepted), describeTerms(used.Accepted))}
+}
+
+func describeTerms(t *negotiation.Terms) string {
+	text := t.Price()
+	if t.Subcontracts {
+		text += ", with subcontracting"
+	}
+	if t.Repeatable {
+		text += ", repeatable"
+	}
+	return text
 }
 
 // unchanged returns fault.Conflict if e is worse than u expects.
@@ -238,12 +292,9 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	case t.Terms == nil: // otherwise the tenant has chosen already
 		route.SetRedaction(i, cmp.Or(route.RedactionOf(t), placement.DefaultRuleset))
 	}
-	t.Terms, t.Announced, t.Pinned = new(e.Terms), nil, e.Details
+	u.accept(t, e)
 	t.MaxDataClassification = cmp.Or(u.MaxDataClassification, t.MaxDataClassification)
 	route.RequireReceipts = route.RequireReceipts || u.RequireReceipts
-	if u.Announced {
-		t.Announced = e.Announced
-	}
 	shareOffer(&route, t)
 
 	if u.OnFailure != "" {
@@ -282,15 +333,19 @@ func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, targe
 		if u.NoFiles != nil {
 			config.Files = !*u.NoFiles
 		}
-		config.Files = config.Files && e.Details.Kind != agent.KindTool
-		config.History = u.History
+		config.Files = config.Files && target.Pinned.Kind != agent.KindTool
+		config.History = *cmp.Or(u.History, &config.History)
 	}
-	config.AgentID, config.Organization, config.OutputSchema = e.AgentID, e.Organization, e.Details.OutputSchema
+	config.AgentID, config.Organization, config.OutputSchema = e.AgentID, e.Organization, target.Pinned.OutputSchema
 	if t.Config, err = rawjson.Marshal(config); err != nil {
 		return nil, err
 	}
-	t.Description, t.InputSchema, target.ToolID = e.Details.Description, e.Details.InputSchema, toolID
-	by.Editions = ""
+	t.Description, t.InputSchema, target.ToolID = target.Pinned.Description, target.Pinned.InputSchema, toolID
+
+	by.Editions = tenancy.NoEdition
+	if !missing {
+		by.Editions = tenancy.Edition(t.UpdatedAt)
+	}
 	t, _, _, err = c.o.Agents.PutTool(ctx, by, *t)
 	return t, err
 }

@@ -4272,7 +4272,7 @@ components:
           properties:
             as_tool: {type: string, description: The id of a tool of kind `agent` to create.}
             no_files: {type: boolean, description: "Whether the tool withholds the calling run's files. Omitted, a tool keeps its setting, and a new one sends no files to another organisation."}
-            history: {type: boolean, default: false, description: The tool's calls in one run are a conversation.}
+            history: {type: boolean, description: "The tool's calls in one run are a conversation. Left out, a tool keeps its setting, and a new one has none."}
             also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
             announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}

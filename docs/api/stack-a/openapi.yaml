@@ -5222,6 +5222,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -5253,6 +5254,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       requestBody:
         required: true
         content:
@@ -5279,6 +5281,7 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -5297,6 +5300,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       responses:
         "204":
           description: It is.
@@ -5310,6 +5314,7 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -10443,7 +10448,7 @@ components:
                 bucket: {type: string}
                 prefix: {type: string, maxLength: 512, default: "", description: "What the names of the objects begin with, such as `acme/`."}
                 access_key_id: {type: string}
-                secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Required with `access_key_id`."}
+                secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Left out, the stored one is kept, unless endpoint or access_key_id change."}
                 session_token: {type: string, maxLength: 8192, description: "Of a temporary access key. It goes with `secret_access_key`, and is treated like it."}
                 credentials: {type: string, enum: [environment, web_identity], description: "Each member's own credentials, in place of an access key."}
                 encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
