@@ -38,9 +38,9 @@ func routes(c *call) resource[placement.Definition, shownRoute] {
 		consequences: func(was, is *shownRoute) []string {
 			before := cmp.Or(was, &shownRoute{}).stored
 			if namesLimit {
-				return c.routeImpact(before, is.stored)
+				return c.routeImpact(is.stored)
 			}
-			return append(placement.InheritanceWarnings(before, is.stored), c.routeImpact(before, is.stored)...)
+			return append(placement.InheritanceWarnings(before, is.stored), c.routeImpact(is.stored)...)
 		},
 	}
 }

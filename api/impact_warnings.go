@@ -60,13 +60,12 @@ func (c *call) toolImpact(before, after *agent.Tool) []string {
 }
 
 // routeImpact is agentImpact for a route. It tells only callers who may read budgets and routes.
-func (c *call) routeImpact(before, after *placement.Route) []string {
+func (c *call) routeImpact(route *placement.Route) []string {
 	if !c.auth.Has(tenancy.TenantsAdmin) {
 		return nil
 	}
 
-	found := c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfRoute(after) })
-	return append(c.s.o.Placement.ChangeWarnings(before, after), found...)
+	return c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfRoute(route) })
 }
 
 // schemaReplaced reports whether two schemas differ in more than their formatting.

@@ -316,7 +316,7 @@ func (c *call) useOffer() error {
 	c.judgeLocalEntries(offerhealth.WithProbe, &used.Entry)
 
 	found := slices.Concat(
-		entryWarnings(&used.Entry), used.Warnings, c.protectionWarnings(used.Route), c.routeImpact(nil, used.Route))
+		entryWarnings(&used.Entry), used.Warnings, c.protectionWarnings(used.Route), c.routeImpact(used.Route))
 	if used.Entry.Terms.Priced() || used.Entry.Announced != nil {
 		found = append(found, c.s.o.Offered.ReceiptWarnings(used.Entry.Organization)...)
 	}

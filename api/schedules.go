@@ -69,7 +69,6 @@ func (c *call) putSchedule(
 	if err == nil && before != nil {
 		c.bodyWarnings = append(c.bodyWarnings, after.LostBounds(before)...)
 		c.bodyWarnings = append(c.bodyWarnings, inheritedSecretWarnings(before, after, v.Event)...)
-		c.bodyWarnings = append(c.bodyWarnings, widenedTriggerWarnings(before, after)...)
 	}
 	return c.withHookURL(after), isNew, index, err
 }

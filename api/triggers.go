@@ -182,21 +182,6 @@ func inheritedSecretWarnings(before, after *schedule.Schedule, sent *trigger.Con
 		after.PrincipalID, before.PrincipalID)}
 }
 
-// widenedTriggerWarnings warns if a put lets more events start runs by what it leaves out.
-func widenedTriggerWarnings(before, after *schedule.Schedule) (found []string) {
-	if before.Event == nil || after.Event == nil {
-		return nil
-	}
-
-	if before.Status == schedule.Paused && after.Status != schedule.Paused {
-		found = append(found, "The trigger was paused, and replacing it has resumed it.")
-	}
-	if before.Event.When != nil && after.Event.When == nil {
-		found = append(found, "The trigger no longer has event.when, so every event starts a run.")
-	}
-	return found
-}
-
 func maskTriggerSecret(v schedule.Schedule) *schedule.Schedule {
 	if v.Event != nil && v.Event.Secret != "" {
 		v.Event = v.Event.WithSecret(agent.ShownSecret)

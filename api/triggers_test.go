@@ -352,14 +352,3 @@ func TestTriggers_Put(t *testing.T) {
 		}
 	})
 }
-
-// A put that resumes a trigger, or removes its filter, says so.
-func TestTriggers_Replace(t *testing.T) {
-	t.Parallel()
-	withTrigger(t, "bearer", ","+notFromBot, func(_ *testing.T, w *hookWorld) {
-		w.putEvent(200, "every event starts a run", `{"verify":"bearer"}`)
-
-		w.expect(200, "paused", w.asOwner("POST", triggerPath+":pause", ""))
-		w.putEvent(200, "has resumed it", `{"verify":"bearer"}`)
-	})
-}

@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"reflect"
 	"regexp"
 	"slices"
@@ -38,12 +37,13 @@ type Load struct {
 	Metadata map[string]string
 	// Prune deletes the passages of the files that aren't part of this load.
 	Prune bool
+	// WholeDirectory says that the documents are all those of one directory. The load then fails with
+	// ErrOtherDirectory if it would destroy the passages of another one.
+	WholeDirectory bool
 	// Planned, if set, is called before the first change with their number, and Progress before each.
 	Planned  func(changes int)
 	Progress func(done int, what string)
 
-	// Replaced are the files that seem to replace those of another directory.
-	Replaced []string
 	// Outdated are the skipped files of which an earlier load has left passages.
 	Outdated map[string]bool
 	// Namesakes are the files that have also been loaded with other metadata.
@@ -143,20 +143,19 @@ func (l *Load) items(d File) (items []item) {
 // changes compares the documents with the namespace. It returns the passages to write, those of
 // loaded files first and those of skippable files last, and the passages to delete.
 func (l *Load) changes(ctx context.Context, api API, documents []File) (write, surplus []item, err error) {
-	wanted, present, texts := make(map[string]document.Passage), make(map[string]bool), make(map[[2]string]bool)
-	titles, retitled, loaded := make(map[[2]string]bool), make(map[string]bool), make(map[string]int)
+	wanted, present, loaded := make(map[string]document.Passage), make(map[string]bool), make(map[string]int)
 	for _, d := range documents {
 		present[d.Source] = true
 		for _, one := range l.items(d) {
-			wanted[one.key], write, texts[[2]string{d.Source, one.Text}] = one.Passage, append(write, one), true
-			titles[[2]string{d.Source, documentTitle(one.Section)}] = true
+			wanted[one.key] = one.Passage
+			write = append(write, one)
 		}
 	}
 	skipped := make(map[string]SkippedFile)
 	for _, f := range l.Skipped {
 		skipped[f.Source] = f
 	}
-	replaced, anyKept, anyAbsent := make(map[string]bool), false, false
+	former := make(map[string][]document.Passage) // by source
 	for stored, err := range api.With(client.Call{Consistency: client.Linearizable}).Memories(l.Namespace).All(ctx) {
 		if err != nil {
 			return nil, nil, err
@@ -169,15 +168,8 @@ func (l *Load) changes(ctx context.Context, api API, documents []File) (write, s
 			continue // another load's
 		}
 		text := rawjson.TextOrRaw(stored.Value)
-		if texts[[2]string{source, text}] {
-			anyKept = true
-		} else if present[source] {
-			section, _ := stored.Metadata[sectionMember].(string)
-			replaced[source] = true
-			if section != l.Metadata[sectionMember] && !titles[[2]string{source, documentTitle(section)}] {
-				retitled[source] = true
-			}
-		}
+		section, _ := stored.Metadata[sectionMember].(string)
+		former[source] = append(former[source], document.Passage{Section: section, Text: text})
 		loaded[source] = 1
 		skip, isSkipped := skipped[source]
 		switch p, ok := wanted[stored.Key]; {
@@ -189,17 +181,12 @@ func (l *Load) changes(ctx context.Context, api API, documents []File) (write, s
 			l.Outdated[source] = true
 		case present[source] || l.Prune:
 			surplus = append(surplus, item{key: stored.Key, source: source})
-		default:
-			anyAbsent = true
 		}
 	}
-	// The directory isn't stored, because its path differs between checkouts of the same documents.
-	if anyKept && !anyAbsent {
-		replaced = retitled
+	if l.WholeDirectory && l.destroysOtherDirectory(former, documents) {
+		return nil, nil, ErrOtherDirectory
 	}
-	if !l.Prune {
-		l.Replaced = slices.Sorted(maps.Keys(replaced))
-	}
+
 	l.skippable = make(map[string]bool)
 	for _, d := range documents {
 		if d.Optional && loaded[d.Source] == 0 {
@@ -209,11 +196,6 @@ func (l *Load) changes(ctx context.Context, api API, documents []File) (write, s
 	}
 	slices.SortStableFunc(write, func(a, b item) int { return loaded[b.source] - loaded[a.source] })
 	return slices.DeleteFunc(write, func(one item) bool { return wanted[one.key].Text == "" }), surplus, nil
-}
-
-func documentTitle(section string) string {
-	title, _, _ := strings.Cut(section, " > ")
-	return title
 }
 
 // metadataOf returns a passage's metadata in the client's type. All values are strings.

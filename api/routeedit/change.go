@@ -39,7 +39,8 @@ var ErrAcceptedOffers = errors.New("the route has accepted offers, which apply o
 // Apply returns a copy of a route with the change. nodes are the known nodes, which tell the members
 // of the cluster from peers. The error is ErrAcceptedOffers or an *UndecidedError.
 func (c *Change) Apply(stored *client.Route, nodes []client.KnownPeer) (*client.Route, error) {
-	if c.AgentID != nil && slices.ContainsFunc(stored.Targets, hasOffer) {
+	otherAgent := c.AgentID != nil && *c.AgentID != stored.Match.AgentID
+	if otherAgent && slices.ContainsFunc(stored.Targets, hasOffer) {
 		return nil, ErrAcceptedOffers
 	}
 

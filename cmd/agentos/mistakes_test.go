@@ -48,13 +48,12 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// TestRetention_short: a period that is probably a typing error deletes runs at once, and the command says so.
+// TestRetention_short: a period that is probably a typing error would delete runs at once, so it needs a confirmation.
 func TestRetention_short(t *testing.T) {
-	for period, want := range map[string]bool{"720s": true, "720h": false} {
-		ms := map[string]string{"720s": "720000", "720h": "2592000000"}[period]
-		node := map[string]string{"PATCH /v1/admin/tenants/tnt_a": `{"tenant":{"tenant_id":"tnt_a","run_retention_ms":` + ms + `}}`}
+	for period, want := range map[string]int{"720s": cli.ExitUsage, "720h": cli.ExitOK} {
+		node := map[string]string{"PATCH /v1/admin/tenants/tnt_a": `{"tenant":{"tenant_id":"tnt_a"}}`}
 		_, voice, code := told(t, node, "tenants", "update", "tnt_a", "--run-retention", period)
-		if code != cli.ExitOK || strings.Contains(voice, "are now deleted") != want {
+		if code != want {
 			t.Errorf("%s: code %d, %s", period, code, voice)
 		}
 	}

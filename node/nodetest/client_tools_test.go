@@ -201,7 +201,4 @@ func (b toolBuyer) removal(t *testing.T) {
 	specific.Match.Labels = map[string]string{"team": "sales"}
 	result(c.PutRoute(t.Context(), specific.ID, specific))(t)
 	wantWarning("with the client's tools")
-
-	result(c.PutRoute(t.Context(), route.ID, *route))(t)
-	wantWarning("no longer withholds the client's tools")
 }

@@ -108,7 +108,7 @@ func fullRoutes(t *testing.T) (m *market, written, bought *editedRoute) {
 	return m, written, bought
 }
 
-// TestRoutes_Set checks that an edit changes only what it names, and that a put can be undone.
+// TestRoutes_Set checks that an edit changes only what it names.
 //
 // Requirements: P4.
 func TestRoutes_Set(t *testing.T) {
@@ -118,7 +118,6 @@ func TestRoutes_Set(t *testing.T) {
 	t.Run("every field is covered", func(t *testing.T) { checkEveryField(t, bought) })
 	t.Run("each flag, hand-written", func(t *testing.T) { checkEachFlag(t, written, false) })
 	t.Run("each flag, from offers", func(t *testing.T) { checkEachFlag(t, bought, true) })
-	t.Run("restoring", func(t *testing.T) { checkRestoring(t, bought) })
 	t.Run("targets", func(t *testing.T) { checkTargetEdits(t, m) })
 }
 
@@ -212,41 +211,6 @@ func checkEachFlag(t *testing.T, r *editedRoute, fromOffers bool) {
 	}
 }
 
-// checkRestoring pastes the command that a harmful edit prints into a shell.
-func checkRestoring(t *testing.T, r *editedRoute) {
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "key"), []byte(r.tenant.Key), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(suite.Binary(t), filepath.Join(dir, "agentos")); err != nil {
-		t.Fatal(err)
-	}
-
-	shell := func(line string) harness.Outcome {
-		return harness.Command(t, bound, dir, []string{"HOME=" + dir}, "/bin/sh", "-c", "PATH=$PWD:$PATH; "+line)
-	}
-
-	for _, edit := range []string{
-		"put %s --to globex --to local=0", "put %s --agent " + pricedAgent + " --to hooli --max-class restricted",
-		"put %s --to local --on-failure none", "set %s --to local",
-	} {
-		r.reset(t)
-		before := r.fields(t)
-
-		edit = fmt.Sprintf(edit, r.id)
-		printed := shell("agentos routes " + edit + " --key-file key --api-url " + r.tenant.Base).Stderr
-		_, command, found := strings.Cut(printed, "to restore the former route, run:\n")
-		if !found {
-			t.Fatalf("%s: got %s, want a command that restores the route", edit, printed)
-		}
-
-		restored := shell(command)
-		if got := differingFields(before, r.fields(t)); got != "" {
-			t.Errorf("%s: got changes of %s after\n%s%s", edit, got, command, restored.Stderr)
-		}
-	}
-}
-
 // checkTargetEdits adds targets and a ruleset to a route with a member of the own cluster.
 func checkTargetEdits(t *testing.T, m *market) {
 	r := &editedRoute{m.buyer, "rte_r", `{"match":{"agent_id":"agt_tri"},"max_hold_ms":10000,"on_failure":"none","redact":"",
@@ -255,9 +219,9 @@ func checkTargetEdits(t *testing.T, m *market) {
 
 	for _, c := range []struct{ verb, flags, changed, says string }{
 		{"put", "--ruleset pol_default", "redact", "redacted by pol_default"},
-		{"put", "--ruleset=", "", "agentos routes set rte_r --ruleset"},
+		{"put", "--ruleset=", "", "unredacted"},
 		{"put", "--weight local=0", "targets.2.local targets.2.weight", "local (0)"},
-		{"put", "--weight globex=0", "", "agentos routes set rte_r --weight globex=0"},
+		{"put", "--weight globex=0", newPeer, "globex (0)"},
 		{"put", "--agent agt_tri --max-hold 10s --to node:stk_acme_1 --to hooli --to globex", newPeer, "this peer gets everything unredacted"},
 		{"set", "--weight globex=0", newPeer, "ruleset for globex pol_default"},
 		{"set", "--weight globx=0", "", "must be local, a known peer or one of the targets"},
@@ -271,6 +235,5 @@ func checkTargetEdits(t *testing.T, m *market) {
 		}
 
 		mentions(t, squeezed(output), c.says)
-		lacks(t, output, "to restore")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// A put changes what its flags name, and says what else it has changed.
+// A put changes what its flags name.
 func TestRouting_Put(t *testing.T) {
 	t.Parallel()
 	acme := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
@@ -26,20 +26,20 @@ func TestRouting_Put(t *testing.T) {
 			flags: "--agent agt_x --to globex --to initech=0",
 			says: []string{
 				"new target initech of route rte_x gets data only up to the class public", "to restricted", "max class public\n",
-				"no longer has max_hold_ms (--max-hold), lost_after_ms (--lost-after)",
+				"max hold 10s", "lost after 30s",
 			},
 		},
 		{
 			flags: "--weight globex=95 --weight initech=5",
 			says:  []string{"globex (95)", "initech (5)", "agent=agt_x", "max class public\n"},
-			omits: []string{"no longer", "new target"},
+			omits: []string{"new target"},
 		},
-		{flags: "--weight hooli=5", says: []string{"hooli must be one of the targets of rte_x: globex (95), initech (5)"}},
+		{flags: "--weight hooli=5", says: []string{"hooli must be local, a known peer or one of the targets of rte_x: globex (95), initech (5)"}},
 		{flags: "--on-failure none --slow-after 2s", says: []string{`must be "avoid" or "replace"`}},
 		{flags: "--on-failure avoid --slow-after 2s", says: []string{"avoid the target", "slow after 2s", "sticky session"}},
 		{
 			flags: "--to globex --to initech",
-			says:  []string{"now matches every run, and no longer requires agent=agt_x", "routes set", "avoid the target", "slow after 2s"},
+			says:  []string{"agent=agt_x", "globex (95)", "avoid the target", "slow after 2s"},
 		},
 		{flags: "--sticky principal --slow-after 0", says: []string{"sticky principal"}, omits: []string{"slow after"}},
 		{flags: "--on-failure replace --slow-after 1s", says: []string{"replace the run", "sticky principal"}},

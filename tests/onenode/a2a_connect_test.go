@@ -1,20 +1,15 @@
 package onenode_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
 
-// The card's description may be the system prompt, so it must not replace the seller's silently.
-func TestA2A_DescriptionRemoved(t *testing.T) {
+// The card's description may be the system prompt, so it must not replace the seller's.
+func TestA2A_DescriptionKept(t *testing.T) {
 	v := newTravel(t, "--description", "Books trips.")
-	v.contains(v.connect(0), "these settings were removed", "description (the card's replaces it")
-
-	if out := v.connect(0); strings.Contains(out, "removed") {
-		t.Errorf("got\n%s\nwant no warning the second time", out)
-	}
+	v.contains(v.connect(0), "description Books trips.")
 }
 
 // The check ends with a complete command, after which it has nothing left to recommend.

@@ -2,6 +2,7 @@ package agents
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"os"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // maxBlocking is the time-out of a connected agent's runs. While the agent blocks, a run holds its slot
@@ -27,19 +29,18 @@ const maxBlocking = time.Hour
 
 // connectFlags are the flags of "agents connect".
 type connectFlags struct {
-	tool                client.Tool
-	config              tool.A2AConfig
-	oauth               oauthFlags
-	headerFile, keyFile string
-	maxWait, timeout    time.Duration
-	check               bool
-	checkMessage        string
+	toolFlags
+	config           tool.A2AConfig
+	keyFile          string
+	maxWait, timeout time.Duration
+	check            bool
+	checkMessage     string
 }
 
 func agentsConnectCommand(a *cli.App) *cobra.Command {
-	o := connectFlags{tool: client.Tool{Kind: agent.KindA2A}}
+	var o connectFlags
 	cmd := &cobra.Command{
-		Use:   "connect AGENT --a2a URL --max-class CLASS",
+		Use:   "connect AGENT [--a2a URL --max-class CLASS]",
 		Short: "Connect an external agent that speaks the Agent2Agent protocol",
 		Long: `Connect an external agent that speaks the Agent2Agent protocol (A2A). This creates a tool, which other
 agents can call, and an agent that only calls this tool: agt_travel gets tool.travel.
@@ -48,10 +49,7 @@ The node reads the agent's card and pins it. If more than its version changes, c
 
 With --check, the node then tries the agent, prints what buyers would see, and recommends a command. Nobody is billed, but
 the messages may have effects at the agent. The check only advises: what it finds doesn't change the exit code.
-Its messages cause no tool call, so add a request that does with --check-message, and read what a buyer would get.
-
-Repeating the command replaces the tool's settings except for its approval and --send-caller, so give the headers
-and the other flags again. The agent keeps what "agentos agents put" has set.`,
+Its messages cause no tool call, so add a request that does with --check-message, and read what a buyer would get.`,
 		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal
   agentos agents connect agt_travel --a2a https://travel.example --max-class public --per-call 0.02 --card-key travel.pem`,
 		Args: cli.ExactArgs(1, "one agent id"),
@@ -91,19 +89,14 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 	f.BoolVar(&o.check, "check", false, "then send the agent up to five messages as buyers would, and recommend options")
 	f.StringVar(&o.checkMessage, "check-message", "", "also send this `TEXT`, such as a request that uses a tool; implies --check")
 	o.oauth.registerClientCredentials(cmd)
-	return cmd
+	return cli.Editing(cmd)
 }
 
-// read checks the flags, and makes the tool's config from them and their files.
-func (o *connectFlags) read(agentID string) (err error) {
+// read checks the flags, and reads the files that they name.
+func (o *connectFlags) read(agentID string) error {
 	switch {
 	case !id.Valid(agentID):
 		return cli.UsageError("the agent id must be 1 to %d letters, digits, '.', '_' or '-'", id.MaxLen)
-	case o.config.URL == "":
-		return cli.UsageError("--a2a is required: specify the agent's URL")
-	case o.config.MaxDataClassification == "":
-		return cli.UsageError("--max-class is required: specify the highest data class that the agent may receive (public, " +
-			"internal, confidential or restricted)")
 	case !(o.config.PerCallUSD >= 0 && o.config.PerCallUSD <= 1e6):
 		return cli.UsageError("--per-call must be between 0 and 1000000 USD")
 	case o.maxWait < 0 || o.maxWait.Milliseconds() > agent.MaxWaitMS:
@@ -112,16 +105,10 @@ func (o *connectFlags) read(agentID string) (err error) {
 		return cli.UsageError("--timeout must be at most %v", tool.MaxTimeout)
 	case !utf8.ValidString(o.checkMessage):
 		return cli.UsageError("--check-message must be valid UTF-8")
-	case o.oauth.given() && o.oauth.config.Grant != "client-credentials":
+	case o.oauth.config.Grant != "" && o.oauth.config.Grant != "client-credentials":
 		return cli.UsageError("specify --oauth client-credentials, which is the only OAuth grant for A2A agents")
 	}
-	if o.config.OAuth, err = o.oauth.read(); err != nil {
-		return err
-	}
-	o.config.TimeoutMS = o.timeout.Milliseconds()
-	if o.config.Headers, err = cli.ReadHeaders(o.headerFile); err != nil {
-		return err
-	}
+
 	if o.keyFile != "" {
 		key, err := os.ReadFile(o.keyFile)
 		if err != nil {
@@ -131,58 +118,117 @@ func (o *connectFlags) read(agentID string) (err error) {
 			return cli.UsageError("--card-key: %s is empty", o.keyFile)
 		}
 	}
+	return o.toolFlags.read()
+}
 
-	o.tool.Config, err = json.Marshal(struct {
-		tool.A2AConfig
-		FailedIsCrash bool `json:"failed_is_crash"` // false is sent too
-	}{o.config, o.config.FailedIsCrash})
+// changeTool returns the tool that the flags make of stored, which may be nil.
+func (o *connectFlags) changeTool(cmd *cobra.Command, stored *client.Tool) (*client.Tool, error) {
+	if stored != nil && stored.Kind != agent.KindA2A {
+		return nil, fault.New(fault.Conflict,
+			"Cannot create the A2A agent: the tool id %s is already in use; delete that tool, or choose another agent id.", stored.ID)
+	}
+
+	v := asKind(stored, agent.KindA2A)
+	if v.Card != nil && v.Description == cardtext.ForTool(v.Card.Description, v.Card.Skills) {
+		v.Description = "" // it follows the card
+	}
+	if stored == nil || cli.Given(cmd, "failed-is-crash") { // false is sent too
+		v.Config = cli.WithMember(v.Config, "failed_is_crash", rawjson.MustMarshal(o.config.FailedIsCrash))
+	}
+
+	config := &v.Config
+	cli.SetMember(cmd, "a2a", config, "url", o.config.URL)
+	cli.SetMember(cmd, "max-class", config, "max_data_classification", o.config.MaxDataClassification)
+	cli.SetMember(cmd, "region", config, "region", o.config.Region)
+	cli.SetMember(cmd, "per-call", config, "per_call_usd", o.config.PerCallUSD)
+	cli.SetMember(cmd, "stateless", config, "stateless", o.config.Stateless)
+	cli.SetMember(cmd, "repeat-message", config, "repeat_message", o.config.RepeatMessage)
+	cli.SetMember(cmd, "share-memory", config, "share_memory", o.config.ShareMemory)
+	cli.SetMember(cmd, "card-key", config, "card_key", o.config.CardKey)
+	cli.SetMember(cmd, "allow-host", config, "allowed_hosts", o.config.AllowedHosts)
+	cli.SetMember(cmd, "timeout", config, "timeout_ms", o.timeout.Milliseconds())
+
+	switch {
+	case cli.Member[string](v.Config, "url") == "":
+		return nil, cli.UsageError("--a2a is required: specify the agent's URL")
+	case cli.Member[string](v.Config, "max_data_classification") == "":
+		return nil, cli.UsageError("--max-class is required: specify the highest data class that the agent may receive (public, " +
+			"internal, confidential or restricted)")
+	}
+
+	err := o.toolFlags.apply(cmd, &v)
+	return &v, err
+}
+
+// applyWait gives an agent the time limits for --max-wait.
+func (o *connectFlags) applyWait(v *client.Agent) error {
+	defaults, err := agent.ParseRunDefaults(v.RunDefaults)
+	if err != nil {
+		return err
+	}
+
+	defaults.MaxWaitMS = new(o.maxWait.Milliseconds())
+	if blocks := min(o.maxWait, maxBlocking).Milliseconds(); defaults.TimeoutMS == nil && blocks > run.DefaultTimeoutMS {
+		defaults.TimeoutMS = &blocks
+	}
+
+	v.RunDefaults, err = json.Marshal(defaults)
 	return err
 }
 
-// connectAgent puts the tool and then the agent. It replaces only what an earlier connect has made.
-func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o *connectFlags) error {
-	ctx, call := cmd.Context(), client.Call{}
-	toolID := "tool." + strings.TrimPrefix(agentID, "agt_")
+// connectedAgent returns the agent that an earlier connect has made for a tool, or nil.
+func connectedAgent(ctx context.Context, c *cli.Conn, agentID, toolID string) (*client.Agent, error) {
 	v, err := c.GetAgent(ctx, agentID)
+
 	switch {
 	case fault.Is(err, fault.NotFound), err == nil && len(v.HostedBy) > 0:
-		v, call.IfNoneMatch = &client.Agent{OnlyTool: toolID}, "*"
-	case err != nil:
+		return nil, nil
+	case err == nil && v.OnlyTool != toolID:
+		return nil, fault.New(fault.Conflict, "Agent %s already exists; delete it, or choose another id.", agentID)
+	}
+	return v, err
+}
+
+// connectAgent edits the tool and then the agent.
+func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o *connectFlags) error {
+	ctx := cmd.Context()
+	toolID := "tool." + strings.TrimPrefix(agentID, "agt_")
+
+	read := func() (*client.Agent, error) { return connectedAgent(ctx, c, agentID, toolID) }
+	if _, err := read(); err != nil {
 		return err
-	case v.OnlyTool != toolID:
-		return fault.New(fault.Conflict, "Agent %s already exists; delete it, or choose another id.", agentID)
-	default:
-		call.IfMatch = c.ETag()
 	}
-	former, err := c.GetTool(ctx, toolID)
-	if err == nil && former.Kind != agent.KindA2A {
-		return fault.New(fault.Conflict,
-			"Cannot create the A2A agent: the tool id %s is already in use; delete that tool, or choose another agent id.", toolID)
-	}
-	stored, err := replaceTool(a, cmd, c, toolID, o.tool)
-	if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
+
+	var former *client.Tool
+	stored, err := editTool(ctx, c, toolID, func(stored *client.Tool) (*client.Tool, error) {
+		former = stored
+		return o.changeTool(cmd, stored)
+	})
+	if serverFailed(err) {
 		return cli.Fail(cli.ExitUnreachable, err, "check that the agent is running and that the nodes can reach the --a2a URL")
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
-	if stored.Card != nil {
-		v.Name, v.Version = cmp.Or(v.Name, stored.Card.Name), stored.Card.Version
-	}
-	if !hasOwnDescription(v, former) {
-		v.Description = agentDescription(stored)
-	}
-	if call.IfMatch == "" || cmd.Flags().Changed("max-wait") {
-		defaults, err := agent.ParseRunDefaults(v.RunDefaults)
-		if err != nil {
-			return err
+
+	v, err := cli.Edit(c, read, func(conditional *client.Client, existing *client.Agent) (*client.Agent, error) {
+		v := cmp.Or(existing, &client.Agent{OnlyTool: toolID})
+		if stored.Card != nil {
+			v.Name = cmp.Or(v.Name, stored.Card.Name)
+			v.Version = stored.Card.Version
 		}
-		defaults.MaxWaitMS = new(o.maxWait.Milliseconds())
-		if blocks := min(o.maxWait, maxBlocking).Milliseconds(); defaults.TimeoutMS == nil && blocks > run.DefaultTimeoutMS {
-			defaults.TimeoutMS = &blocks
+		if !hasOwnDescription(v, former) {
+			v.Description = agentDescription(stored)
 		}
-		v.RunDefaults, _ = json.Marshal(defaults) // it was decoded from JSON
-	}
-	if _, err := c.With(call).PutAgent(ctx, agentID, *v); err != nil {
+
+		if existing == nil || cli.Given(cmd, "max-wait") {
+			if err := o.applyWait(v); err != nil {
+				return nil, err
+			}
+		}
+		return conditional.PutAgent(ctx, agentID, *v)
+	})
+	if err != nil {
 		return err
 	}
 

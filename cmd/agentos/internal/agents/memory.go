@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/documents"
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 func memoryCommand(a *cli.App) *cobra.Command {
@@ -83,20 +84,21 @@ func printMemory(a *cli.App, c *cli.Conn, m *client.Memory) error {
 func memoryPutCommand(a *cli.App) *cobra.Command {
 	var value, metadata string
 	cmd := &cobra.Command{
-		Use:   "put NAMESPACE KEY --value JSON",
+		Use:   "put NAMESPACE KEY [--value JSON]",
 		Short: "Store a value",
+		Long:  "Store a value, or change its metadata.",
 		Example: `  agentos memory put notes first --value '"met on Monday"' --metadata '{"kind":"note"}'
   agentos memory put kv answer --value 42`,
 		Args: cli.ExactArgs(2, "a namespace and a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !cmd.Flags().Changed("value") {
-				return cli.UsageError("%s requires --value (use - for standard input)", cmd.CommandPath())
+			if !cli.Given(cmd, "value", "metadata") {
+				return errNoValue(cmd)
 			}
 			text, err := a.ReadText(value)
 			if err != nil {
 				return err
 			}
-			if !json.Valid([]byte(text)) {
+			if cli.Given(cmd, "value") && !json.Valid([]byte(text)) {
 				return cli.UsageError("--value must be valid JSON; put strings in quotes: --value '\"text\"'")
 			}
 			var about map[string]any
@@ -104,7 +106,7 @@ func memoryPutCommand(a *cli.App) *cobra.Command {
 				return cli.UsageError("--metadata must be a JSON object")
 			}
 			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
-				m, err := c.PutMemory(cmd.Context(), args[0], args[1], json.RawMessage(text), about)
+				m, err := editMemory(cmd, c, client.Memory{Namespace: args[0], Key: args[1], Value: json.RawMessage(text), Metadata: about})
 				if err != nil {
 					return err
 				}
@@ -114,7 +116,37 @@ func memoryPutCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&value, "value", "", "any JSON; - reads standard input")
 	cmd.Flags().StringVar(&metadata, "metadata", "", "JSON object that searches can filter by")
-	return cmd
+	return cli.Editing(cmd)
+}
+
+func errNoValue(cmd *cobra.Command) error {
+	return cli.UsageError("%s requires --value (use - for standard input)", cmd.CommandPath())
+}
+
+// editMemory stores the parts of given that the flags name.
+func editMemory(cmd *cobra.Command, c *cli.Conn, given client.Memory) (*client.Memory, error) {
+	ctx := cmd.Context()
+	if cli.Given(cmd, "value") && cli.Given(cmd, "metadata") { // nothing stays
+		return c.PutMemory(ctx, given.Namespace, given.Key, given.Value, given.Metadata)
+	}
+
+	read := func() (*client.Memory, error) {
+		stored, err := c.GetMemory(ctx, given.Namespace, given.Key)
+		if fault.Is(err, fault.Forbidden) { // a key that may only write can still add a value
+			return nil, nil
+		}
+		return stored, err
+	}
+
+	return cli.Edit(c, read, func(conditional *client.Client, stored *client.Memory) (*client.Memory, error) {
+		m := cmp.Or(stored, new(client.Memory))
+		cli.Set(cmd, "value", &m.Value, given.Value)
+		cli.Set(cmd, "metadata", &m.Metadata, given.Metadata)
+		if m.Value == nil {
+			return nil, errNoValue(cmd)
+		}
+		return conditional.PutMemory(ctx, given.Namespace, given.Key, m.Value, m.Metadata)
+	})
 }
 
 func memorySearchCommand(a *cli.App) *cobra.Command {

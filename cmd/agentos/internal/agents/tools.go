@@ -48,10 +48,7 @@ func toolsCommand(a *cli.App) *cobra.Command {
 idempotent, config). They stand at the top level or under "tool", as "tools get --output json" prints them. Unknown
 fields are rejected.`,
 			Example: "  agentos tools put tool.weather --file weather.yaml\n  agentos tools get tool.weather --output json > weather.json",
-		}, func(v *client.Tool) {
-			v.ID, v.TenantID, v.Name, v.Offers, v.LeftOut, v.Card, v.Server = "", "", "", nil, nil, nil, ""
-			v.ManagedBy, v.CreatedAt, v.UpdatedAt = "", time.Time{}, time.Time{}
-		}, (*client.Client).PutTool),
+		}, clearTool, (*client.Client).PutTool),
 		toolsServeCommand(a),
 		tools.Delete(a, &cobra.Command{Use: "delete TOOL", Short: "Delete one of the tenant's own tools", Example: "  agentos tools delete tool.weather"}, (*client.Client).DeleteTool),
 	)

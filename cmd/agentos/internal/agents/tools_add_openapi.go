@@ -32,8 +32,8 @@ type importFlags struct {
 	options openapi.Options
 	print   bool
 	doc     *openapi.Document
-	// uncheckedNamed says that the command has --unchecked-body, with either value.
-	uncheckedNamed bool
+	// warnings are those of the last import.
+	warnings []string
 }
 
 func (f *importFlags) register(cmd *cobra.Command) {
@@ -59,22 +59,18 @@ func (f *importFlags) register(cmd *cobra.Command) {
 
 // check refuses flags that belong to other kinds of tools, and reconciles --no-approval with v.
 func (f *importFlags) check(cmd *cobra.Command, v *client.Tool) error {
-	if f.file == "" && cmd.Flags().Changed("url") {
-		return errURLAlone(cmd.Flags().Arg(0))
-	}
 	if f.file == "" {
-		return refuseFlags(cmd, "requires --openapi", "operation", "tag", "no-approval", "print",
-			"unchecked-body", "omit", "header-argument", "response-header", "extend")
+		return cli.RefuseFlags(cmd, "requires --openapi",
+			"operation", "tag", "no-approval", "print", "omit", "header-argument", "extend")
 	}
 
-	f.uncheckedNamed = cmd.Flags().Changed("unchecked-body")
 	f.options.Basic = cmd.Flags().Changed("extend") && !f.options.Extend
 	if f.options.NoApproval && v.Approval == agent.Always {
 		return cli.UsageError("--no-approval can't be used with --approval always")
 	} else if f.options.NoApproval || v.Approval == "never" {
 		f.options.NoApproval, v.Approval = true, "never"
 	}
-	return refuseFlags(cmd, "can't be used with --openapi", "mcp", "queue", "agent", "send-caller")
+	return cli.RefuseFlags(cmd, "can't be used with --openapi", "mcp", "queue", "agent", "send-caller")
 }
 
 // errURLAlone shows how to add a plain HTTP tool. It doesn't repeat the URL, which may contain a key.
@@ -117,73 +113,113 @@ func (f *importFlags) parse(a *cli.App) (*openapi.Document, error) {
 
 var urlScheme = regexp.MustCompile(`(?i)^https?://`)
 
-// read parses the document, and completes the options.
-func (f *importFlags) read(a *cli.App, toolID string, server serverConfig) (err error) {
-	o := &f.options
-	o.ToolID = toolID
-	o.Headers = slices.Collect(maps.Keys(server.Headers))
-	if server.OAuth != nil {
-		o.Headers = append(o.Headers, "Authorization")
+// read parses the document, if there is one.
+func (f *importFlags) read(a *cli.App, toolID string) (err error) {
+	if f.file == "" {
+		return nil
 	}
 
-	f.doc, err = f.parse(a)
-	switch {
-	case err != nil:
+	f.options.ToolID = toolID
+	if f.doc, err = f.parse(a); err != nil {
 		return err
-	case !id.ValidTool(toolID):
+	}
+	if !id.ValidTool(toolID) {
 		return cli.UsageError("the tool's name must contain only letters, digits, '.', '_' and '-'")
-	case !urlScheme.MatchString(o.URL) && f.doc.Server() != "":
-		return cli.UsageError("--url must be the API's absolute base URL; the document names %.200q", f.doc.Server())
-	case !urlScheme.MatchString(o.URL):
-		return cli.UsageError("--url must be the API's absolute base URL")
 	}
 	return nil
 }
 
-// importTool converts the document for a tool that replaces before, which may be nil, and passes
-// the tool to save. It does so a second time if the cluster accepts only a basic import.
-func (o *addFlags) importTool(a *cli.App, v client.Tool, before *client.Tool, save func(client.Tool) error) error {
-	options := o.api.options
-	options.Bind = v.Bind
-	if before != nil && before.Kind == agent.KindREST {
-		if err := json.Unmarshal(before.Config, &options.Stored); err != nil {
-			return err
-		}
-		if len(v.Bind) == 0 {
-			options.Bind = before.Bind
-		}
-		if options.Stored != nil && !o.api.uncheckedNamed {
-			options.UncheckedBody = options.Stored.UncheckedBody
-		}
-		options.Basic = false // with --extend=false too, the tool keeps its arguments and their names
+// apply changes the config of a REST tool, and imports the document if there is one. before is the stored tool, or nil.
+func (f *importFlags) apply(cmd *cobra.Command, v, before *client.Tool) error {
+	cli.SetMember(cmd, "url", &v.Config, "url", f.options.URL)
+	cli.SetMember(cmd, "unchecked-body", &v.Config, "unchecked_body", f.options.UncheckedBody)
+	cli.SetMember(cmd, "response-header", &v.Config, "response_headers", f.options.ResponseHeaders)
+	if f.doc == nil {
+		return nil
 	}
 
-	result, err := o.api.doc.Import(options)
+	var edited rest.Config
+	if err := json.Unmarshal(cli.WithMember(v.Config, "operations", nil), &edited); err != nil {
+		return err
+	}
+	options, err := f.importOptions(&edited, before)
+	if err != nil {
+		return err
+	}
+	options.Bind = v.Bind
+
+	result, err := f.doc.Import(options)
 	if err != nil {
 		return cli.UsageError("%s", cli.Escape(err.Error()))
 	}
-	err = o.saveImport(v, result.Config, save)
 
+	f.warnings = nil
 	for _, left := range result.LeftOut {
-		a.Say("warning: %s is left out: %s", cli.Escape(left.Name), cli.Escape(left.Reason))
+		f.warnings = append(f.warnings, left.Name+" is left out: "+left.Reason)
 	}
-	for _, warning := range result.Warnings {
-		a.Say("warning: %s", cli.Escape(warning))
+	f.warnings = append(f.warnings, result.Warnings...)
+
+	config := result.Config
+	if len(config.Operations) == 0 {
+		return cli.UsageError("no operation of %s can be imported", cli.SourceName(f.file))
 	}
+	if options.Stored != nil {
+		config.Tools = f.keptSettings(&config, options.Stored, before)
+	}
+
+	config.Headers = edited.Headers
+	config.OAuth = edited.OAuth
+	config.TimeoutMS = edited.TimeoutMS
+	v.Config, err = rawjson.Marshal(config)
 	return err
 }
 
-// saveImport passes v to save, with the config of an import.
-func (o *addFlags) saveImport(v client.Tool, c rest.Config, save func(client.Tool) error) (err error) {
-	if len(c.Operations) == 0 {
-		return cli.UsageError("no operation of %s can be imported", cli.SourceName(o.api.file))
+// importOptions returns the options of an import into a config that the flags have edited.
+func (f *importFlags) importOptions(edited *rest.Config, before *client.Tool) (openapi.Options, error) {
+	o := f.options
+	o.URL = edited.URL
+	o.UncheckedBody = edited.UncheckedBody
+	o.Headers = slices.Collect(maps.Keys(edited.Headers))
+	if edited.OAuth != nil {
+		o.Headers = append(o.Headers, "Authorization")
 	}
 
-	c.Headers, c.OAuth, c.TimeoutMS = o.server.Headers, o.server.OAuth, o.server.TimeoutMS
-	if v.Config, err = rawjson.Marshal(c); err != nil {
-		return err
+	// Only nil keeps the stored names.
+	for _, names := range []*[]string{&o.Omit, &o.HeaderArguments, &o.ResponseHeaders} {
+		*names = cli.WithoutEmpty(*names)
 	}
-	return save(v)
+
+	switch {
+	case !urlScheme.MatchString(o.URL) && f.doc.Server() != "":
+		return o, cli.UsageError("--url must be the API's absolute base URL; the document names %.200q", f.doc.Server())
+	case !urlScheme.MatchString(o.URL):
+		return o, cli.UsageError("--url must be the API's absolute base URL")
+	case before == nil || before.Kind != agent.KindREST:
+		return o, nil
+	}
+
+	o.Basic = false // with --extend=false too, the tool keeps its arguments and their names
+	err := json.Unmarshal(before.Config, &o.Stored)
+	return o, err
+}
+
+func (f *importFlags) sayWarnings(a *cli.App) {
+	for _, warning := range f.warnings {
+		a.Say("warning: %s", cli.Escape(warning))
+	}
+}
+
+// sayLostOperations names the operations of a REST tool that a new document lacks. before may be nil.
+func sayLostOperations(a *cli.App, before, after *client.Tool) {
+	if before == nil || before.Kind != agent.KindREST || after.Kind != agent.KindREST {
+		return
+	}
+
+	for _, was := range before.Offers {
+		if !slices.ContainsFunc(after.Offers, func(is client.OfferedTool) bool { return is.ID == was.ID }) {
+			a.Say("warning: %s no longer offers %s, which this import lacks", after.ID, cli.Escape(was.ID))
+		}
+	}
 }
 
 // checkOffline makes those checks of a REST tool that need no node.
@@ -197,26 +233,22 @@ func checkOffline(v *client.Tool) error {
 
 // keptSettings returns config.tools for an import that replaces before. The operations that remain keep
 // their settings, except for approvals that the command turns off.
-func keptSettings(v, before *client.Tool) (json.RawMessage, error) {
-	var was rest.Config
-	is := rest.Config{Tools: make(map[string]tool.ServerTool)}
-	if err := cmp.Or(json.Unmarshal(before.Config, &was), json.Unmarshal(v.Config, &is)); err != nil {
-		return nil, err
-	}
+func (f *importFlags) keptSettings(is, was *rest.Config, before *client.Tool) map[string]tool.ServerTool {
+	is.Tools = cli.Merged(is.Tools, nil)
 	for _, o := range is.Operations {
 		own := was.Tools[o.Name]
 		same := func(old rest.Operation) bool { return old.Name == o.Name && old.Method == o.Method }
 		if before.Approval == "never" && slices.ContainsFunc(was.Operations, same) {
 			delete(is.Tools, o.Name) // the import's default is only for new operations
 		}
-		if own.Approval = cmp.Or(own.Approval, is.Tools[o.Name].Approval); v.Approval == "never" {
+		if own.Approval = cmp.Or(own.Approval, is.Tools[o.Name].Approval); f.options.NoApproval {
 			own.Approval, own.SeparateApprover = "", nil
 		}
 		if own != (tool.ServerTool{}) {
 			is.Tools[o.Name] = own
 		}
 	}
-	return json.Marshal(is.Tools)
+	return is.Tools
 }
 
 // restRows shows the operations of a REST tool, whose schemas would fill the screen. It returns false for any other tool.

@@ -44,7 +44,7 @@ func readRules(a *cli.App, values []string) (approvalRules, error) {
 func isInline(source string) bool { return strings.HasPrefix(strings.TrimSpace(source), "{") }
 
 func readRule(a *cli.App, source string) (rule json.RawMessage, err error) {
-	if source == "none" {
+	if source == "" || source == "none" {
 		return nil, nil
 	}
 
@@ -61,7 +61,7 @@ func readRule(a *cli.App, source string) (rule json.RawMessage, err error) {
 
 // apply sets the rules in v, and removes the kept rules of tools that no longer need an approval.
 func (rules approvalRules) apply(v *client.Tool) error {
-	config := configMembers(v)
+	config := cli.Merged(configMembers(v), nil)
 	entries := make(map[string]tool.ServerTool)
 	if stored := config["tools"]; stored != nil && string(stored) != "null" {
 		if err := json.Unmarshal(stored, &entries); err != nil {

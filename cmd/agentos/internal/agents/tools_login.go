@@ -2,6 +2,7 @@ package agents
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -44,31 +45,60 @@ func (o *oauthFlags) registerClientCredentials(cmd *cobra.Command) {
 	f.StringVar(&o.config.Issuer, "oauth-issuer", "", "with a key: the audience of its assertion; by default the token endpoint")
 }
 
-// given reports whether any of the flags has a value.
-func (o *oauthFlags) given() bool {
+// read checks the grant, and reads the secrets.
+func (o *oauthFlags) read() (err error) {
 	c := &o.config
-	return c.Grant+c.ClientID+c.Issuer+c.TokenURL+c.Prompt+o.secretFile+o.keyFile != "" || len(c.Scopes) > 0
-}
 
-// read returns the config with its secrets, or nil without --oauth.
-func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
-	c := o.config
 	switch c.Grant {
 	case "login":
 		c.Grant = toolauth.AuthorizationCode
-	case toolauth.Personal:
 	case "client-credentials":
 		c.Grant = toolauth.ClientCredentials
+	case "", toolauth.Personal:
 	default:
-		if !o.given() {
-			return nil, nil
-		}
-		return nil, cli.UsageError("specify --oauth login, --oauth personal or --oauth client-credentials")
+		return errNoGrant()
 	}
-	if c.ClientSecret, err = cli.ReadSecret(o.secretFile); err == nil {
-		c.PrivateKey, err = cli.ReadSecret(o.keyFile)
+
+	if c.ClientSecret, err = cli.ReadSecret(o.secretFile); err != nil {
+		return err
 	}
-	return &c, err
+	c.PrivateKey, err = cli.ReadSecret(o.keyFile)
+	return err
+}
+
+func errNoGrant() error {
+	return cli.UsageError("specify --oauth login, --oauth personal or --oauth client-credentials")
+}
+
+// apply changes the member oauth of a tool's config.
+func (o *oauthFlags) apply(cmd *cobra.Command, config *json.RawMessage) error {
+	c := &o.config
+	if cli.Emptied(cmd, "oauth") {
+		*config = cli.WithMember(*config, "oauth", nil)
+	}
+	hasGrant := c.Grant != "" || cli.Member[*toolauth.Config](*config, "oauth") != nil
+
+	if c.ClientSecret != "" || c.PrivateKey != "" { // either replaces the other
+		*config = cli.WithMember(*config, "oauth.client_secret", nil)
+		*config = cli.WithMember(*config, "oauth.private_key", nil)
+	}
+	if c.Grant == toolauth.ClientCredentials {
+		*config = cli.WithMember(*config, "oauth.prompt", nil)
+	}
+
+	cli.SetMember(cmd, "oauth", config, "oauth.grant", c.Grant)
+	cli.SetMember(cmd, "oauth-client-id", config, "oauth.client_id", c.ClientID)
+	cli.SetMember(cmd, "oauth-client-secret-file", config, "oauth.client_secret", c.ClientSecret)
+	cli.SetMember(cmd, "oauth-private-key-file", config, "oauth.private_key", c.PrivateKey)
+	cli.SetMember(cmd, "oauth-scope", config, "oauth.scopes", c.Scopes)
+	cli.SetMember(cmd, "oauth-issuer", config, "oauth.issuer", c.Issuer)
+	cli.SetMember(cmd, "oauth-token-url", config, "oauth.token_url", c.TokenURL)
+	cli.SetMember(cmd, "oauth-prompt", config, "oauth.prompt", c.Prompt)
+
+	if !hasGrant && cli.Member[*toolauth.Config](*config, "oauth") != nil {
+		return errNoGrant()
+	}
+	return nil
 }
 
 // suggestOAuth adds a hint to the error of a server that wants credentials.

@@ -23,7 +23,7 @@ type LowerCap struct{ flags *pflag.FlagSet }
 
 // AddLowerCap adds the flag --lower-cap.
 func AddLowerCap(flags *pflag.FlagSet) LowerCap {
-	flags.Bool("lower-cap", true, "with --budget: lower a priced run's cap to the rest of the budget, so that its answer "+
+	flags.Bool("lower-cap", true, "lower a priced run's cap to the rest of the budget, so that its answer "+
 		"may be truncated; with =false, the run is refused instead")
 	return LowerCap{flags}
 }
@@ -31,10 +31,12 @@ func AddLowerCap(flags *pflag.FlagSet) LowerCap {
 // Given reports whether the flag is on the command line.
 func (l LowerCap) Given() bool { return l.flags.Changed("lower-cap") }
 
-// Fields returns a budget's fields LowerCap and Explicit. Both are zero unless the flag is given.
-func (l LowerCap) Fields() (lowerCap bool, explicit client.BudgetFields) {
-	on, _ := l.flags.GetBool("lower-cap") // AddLowerCap has defined it
-	return on && l.Given(), client.BudgetFields{LowerCap: l.Given()}
+// Apply sets a budget's fields LowerCap and Explicit if the flag is given.
+func (l LowerCap) Apply(lowerCap *bool, explicit *client.BudgetFields) {
+	if l.Given() {
+		*lowerCap, _ = l.flags.GetBool("lower-cap") // AddLowerCap has defined it
+		explicit.LowerCap = true
+	}
 }
 
 // KeepsCap reports whether a budget's lower_cap is turned off.

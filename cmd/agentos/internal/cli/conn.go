@@ -101,6 +101,13 @@ func (c *Conn) Concurrent(answer *client.Answer) *client.Client {
 	return c.base.With(client.Call{TenantID: c.tenantID, Answer: answer})
 }
 
+// Aside returns a Conn that shares c's connections, and leaves c's last response unchanged.
+func (c *Conn) Aside() *Conn {
+	aside := *c
+	aside.Client = aside.With(client.Call{})
+	return &aside
+}
+
 // ETag returns the ETag of the last response.
 func (c *Conn) ETag() string { return c.answer.Header.Get("ETag") }
 

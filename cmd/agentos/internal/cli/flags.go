@@ -55,6 +55,16 @@ func RequireFlags(flags ...string) func(*cobra.Command, []string) error {
 	}
 }
 
+// RefuseFlags returns a usage error that names the problem if one of the flags is given.
+func RefuseFlags(cmd *cobra.Command, problem string, flags ...string) error {
+	for _, flag := range flags {
+		if cmd.Flags().Changed(flag) {
+			return UsageError("--%s %s", flag, problem)
+		}
+	}
+	return nil
+}
+
 // DollarsFlag adds a flag that takes an amount in USD. *amount stays nil without it.
 func DollarsFlag(flags *pflag.FlagSet, amount **float64, name, usage string) {
 	flags.Func(name, usage, func(text string) error {

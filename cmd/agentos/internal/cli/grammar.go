@@ -7,7 +7,7 @@ import (
 	"github.com/nexixai/agentos/internal/duration"
 )
 
-// applyGrammar lets every duration flag below parent take days.
+// applyGrammar lets every duration flag below parent take days, and those of an edit empty values.
 func applyGrammar(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -18,6 +18,7 @@ func applyGrammar(parent *cobra.Command) {
 				f.DefValue = "0" // which help leaves out for any type
 			}
 		})
+		allowEmpty(cmd)
 		applyGrammar(cmd)
 	}
 }

@@ -51,12 +51,31 @@ func (r Resource[T]) Change(a *App, cmd *cobra.Command, change func(*client.Clie
 	return r.call(a, cmd, r.WriteRole, change)
 }
 
+// Edit applies the flags to the object that the argument names, and prints the result. put changes the
+// object that get has returned, or nil if there is none, and writes it.
+func (r Resource[T]) Edit(
+	a *App, cmd *cobra.Command, get func(*client.Client, context.Context, string) (*T, error),
+	put func(c *client.Client, ctx context.Context, id string, stored *T) (*T, error),
+) *cobra.Command {
+	return r.connected(a, Editing(cmd), r.WriteRole, func(c *Conn, ctx context.Context, id string) (*T, error) {
+		return Edit(c,
+			func() (*T, error) { return get(c.Client, ctx, id) },
+			func(conditional *client.Client, stored *T) (*T, error) { return put(conditional, ctx, id, stored) })
+	})
+}
+
 func (r Resource[T]) call(a *App, cmd *cobra.Command, role string, call func(*client.Client, context.Context, string) (*T, error)) *cobra.Command {
+	return r.connected(a, cmd, role, func(c *Conn, ctx context.Context, id string) (*T, error) { return call(c.Client, ctx, id) })
+}
+
+func (r Resource[T]) connected(
+	a *App, cmd *cobra.Command, role string, call func(*Conn, context.Context, string) (*T, error),
+) *cobra.Command {
 	if cmd.Args == nil {
 		cmd.Args = ExactArgs(1, r.Argument)
 	}
 	cmd.RunE = a.Connected(role, func(cmd *cobra.Command, c *Conn, args []string) error {
-		v, err := call(c.Client, cmd.Context(), args[0])
+		v, err := call(c, cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}

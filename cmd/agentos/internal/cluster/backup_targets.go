@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -66,37 +67,54 @@ func backupTargetsPutCommand(a *cli.App, targets *cli.Resource[client.BackupTarg
 	var secrets s3Secrets
 	var keepLast int
 	cmd := &cobra.Command{
-		Use: "put TARGET", Short: "Create a backup target, or replace it",
-		Long: `Create a backup target, or replace it. A new destination gets its first backup at once; the command
+		Use: "put TARGET", Short: "Create or change a backup target",
+		Long: `Create or change a backup target. A new destination gets its first backup at once; the command
 warns if that fails.
 
 A directory must be shared by all nodes that can become leader, for example as a network mount. The S3 secret key is
-stored encrypted; leave --s3-secret-file out to keep it.`,
+stored encrypted.`,
 		Example: `  agentos backup targets put nightly --dir /mnt/backups --at 02:30 --keep-last 30
   agentos backup targets put offsite --s3-endpoint https://s3.example.com --s3-bucket backups --s3-access-key AKIA... --s3-secret-file s3.secret`,
-		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
-			t.EverySeconds = int64(every / time.Second)
-			if cmd.Flags().Changed("keep-last") {
-				t.KeepLast = &keepLast
-			}
-			s3.SecretKey, s3.SessionToken, err = secrets.read()
-			if s3 != (client.BackupS3{}) {
-				t.S3 = &s3
-			}
-			return err
-		},
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return secrets.readInto(cmd, &s3) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&t.Directory, "dir", "", "directory on the nodes' machines")
 	secrets.bucketFlags(flags, &s3)
 	flags.Var(cli.SecondsFlag(&every, 24*time.Hour), "every", "interval, from 1m to 744h")
-	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 when left out")
-	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; 14 without this and --keep-days")
+	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 by default")
+	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; a new target keeps 14 without this and --keep-days")
 	flags.IntVar(&t.KeepDays, "keep-days", 0, "how many days to keep backups")
 	flags.BoolVar(&t.Incremental, "incremental", false, "store each file of the file bucket once, beside the backups")
-	return targets.Change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
-		return c.PutBackupTarget(ctx, name, t)
-	})
+
+	put := func(c *client.Client, ctx context.Context, name string, stored *client.BackupTarget) (*client.BackupTarget, error) {
+		v := *cmp.Or(stored, new(client.BackupTarget))
+
+		// A directory and a bucket replace each other.
+		if t.Directory != "" {
+			v.S3 = nil
+		}
+		if s3 != (client.BackupS3{}) {
+			v.Directory = ""
+			v.S3 = cmp.Or(v.S3, new(client.BackupS3))
+		}
+		if v.S3 != nil {
+			applyBucketFlags(cmd, v.S3, s3)
+		}
+
+		cli.Set(cmd, "dir", &v.Directory, t.Directory)
+		cli.Set(cmd, "every", &v.EverySeconds, int64(every/time.Second))
+		cli.Set(cmd, "at", &v.At, t.At)
+		cli.Set(cmd, "keep-days", &v.KeepDays, t.KeepDays)
+		cli.Set(cmd, "incremental", &v.Incremental, t.Incremental)
+
+		// The node would keep the retention of a put that has neither limit, so 0 stands for none.
+		liftsAll := cli.Given(cmd, "keep-days") && v.KeepDays == 0 && v.KeepLast == nil && stored != nil
+		if cli.Given(cmd, "keep-last") || liftsAll {
+			v.KeepLast = &keepLast
+		}
+		return c.PutBackupTarget(ctx, name, v)
+	}
+	return targets.Edit(a, cmd, (*client.Client).GetBackupTarget, put)
 }
 
 // runBackup requests a backup, and waits until an attempt that began after the request has ended.

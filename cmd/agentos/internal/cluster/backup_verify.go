@@ -43,6 +43,42 @@ func (s *s3Secrets) bucketFlags(flags *pflag.FlagSet, s3 *client.BackupS3) {
 	flags.StringVar(&s3.KMSKeyID, "s3-kms-key", "", "key for the encryption aws:kms")
 }
 
+// readInto gives s3 the secrets of the flags of bucketFlags.
+func (s *s3Secrets) readInto(cmd *cobra.Command, s3 *client.BackupS3) (err error) {
+	if cli.Emptied(cmd, "s3-session-token-file") && s.keyFile == "" { // the node keeps both or neither
+		return cli.UsageError("removing the session token requires --s3-secret-file")
+	}
+
+	s3.SecretKey, s3.SessionToken, err = s.read()
+	return err
+}
+
+// applyBucketFlags changes the settings of a bucket that the flags of bucketFlags name.
+func applyBucketFlags(cmd *cobra.Command, s3 *client.BackupS3, given client.BackupS3) {
+	// An access key and the node's own credentials replace each other.
+	if given.Credentials != "" {
+		s3.AccessKeyID = ""
+	}
+	if given.AccessKeyID != "" {
+		s3.Credentials = ""
+	}
+
+	cli.Set(cmd, "s3-encryption", &s3.Encryption, given.Encryption)
+	if s3.Encryption != backup.EncryptKMS {
+		s3.KMSKeyID = ""
+	}
+
+	cli.Set(cmd, "s3-endpoint", &s3.Endpoint, given.Endpoint)
+	cli.Set(cmd, "s3-region", &s3.Region, given.Region)
+	cli.Set(cmd, "s3-bucket", &s3.Bucket, given.Bucket)
+	cli.Set(cmd, "s3-prefix", &s3.Prefix, given.Prefix)
+	cli.Set(cmd, "s3-access-key", &s3.AccessKeyID, given.AccessKeyID)
+	cli.Set(cmd, "s3-secret-file", &s3.SecretKey, given.SecretKey)
+	cli.Set(cmd, "s3-session-token-file", &s3.SessionToken, given.SessionToken)
+	cli.Set(cmd, "s3-credentials", &s3.Credentials, given.Credentials)
+	cli.Set(cmd, "s3-kms-key", &s3.KMSKeyID, given.KMSKeyID)
+}
+
 // read returns the secret key and the session token; nil for one that has no file.
 func (s *s3Secrets) read() (key, token *string, err error) {
 	for value, file := range map[**string]string{&key: s.keyFile, &token: s.tokenFile} {

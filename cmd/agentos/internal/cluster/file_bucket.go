@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
@@ -89,26 +91,39 @@ func fileBucketPutCommand(a *cli.App) *cobra.Command {
 	var secrets s3Secrets
 	var grace time.Duration
 	cmd := &cobra.Command{
-		Use: "put", Short: "Set the bucket for new files, or replace its credentials",
-		Long: `Set the bucket for new files, or replace its credentials. The node first writes, reads and deletes an
+		Use: "put", Short: "Set the bucket for new files, or change its settings",
+		Long: `Set the bucket for new files, or change its settings. The node first writes, reads and deletes an
 object there. Every member needs the seal key, and must be able to reach the bucket.
 
 It also resumes suspended deletions. Never run it on a copy of a cluster whose original you still need:
 the copy would delete the original's files.`,
 		Example: "  agentos cluster file-bucket put --s3-endpoint https://s3.example.com --s3-bucket files --s3-credentials environment",
-		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if cli.Emptied(cmd, "grace-period") {
+				grace = bucket.DefaultGrace
+			}
 			if cmd.Flags().Changed("grace-period") && grace < time.Second {
 				return cli.UsageError("--grace-period must be at least 1s")
 			}
-			s3.SecretKey, s3.SessionToken, err = secrets.read()
-			return err
+			return secrets.readInto(cmd, &s3)
 		},
 	}
 	secrets.bucketFlags(cmd.Flags(), &s3)
-	cmd.Flags().DurationVar(&grace, "grace-period", 0, "how long the objects of deleted files stay; unchanged when left out, and 7d at first")
-	return fileBucketCall(a, cmd, func(c *client.Client, ctx context.Context) (*client.FileBucket, error) {
-		return c.PutFileBucketSettings(ctx, client.FileBucketSettings{S3: s3, GracePeriodSeconds: int64(grace.Seconds())})
-	})
+	cmd.Flags().DurationVar(&grace, "grace-period", 0, "how long the objects of deleted files stay; 7d by default")
+
+	cmd.Args = cli.NoArgs
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		put := func(conditional *client.Client, stored *client.FileBucket) (*client.FileBucket, error) {
+			v := client.FileBucketSettings{S3: cmp.Or(stored, new(client.FileBucket)).S3, GracePeriodSeconds: int64(grace.Seconds())}
+			applyBucketFlags(cmd, &v.S3, s3)
+			return conditional.PutFileBucketSettings(cmd.Context(), v)
+		}
+
+		return cli.Fetch(a, cli.RolePlatformAdmin, fileBucketRows, func(c *cli.Conn) (*client.FileBucket, error) {
+			return cli.Edit(c, func() (*client.FileBucket, error) { return c.GetFileBucket(cmd.Context()) }, put)
+		})
+	}
+	return cli.Editing(cmd)
 }
 
 // fileBucketCall completes a command that prints the bucket which call returns.

@@ -2,6 +2,8 @@ package documents
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -32,7 +34,8 @@ and store them with their source, title and section. PDF needs pdftotext (popple
 that can't be converted, credential files, editors' backups and links that leave DIR are skipped and named. A warning names
 what is left out of a loaded file, such as hidden sheets or attachments.
 
-Repeat the command after a change: it writes only the passages that differ, and resumes a load that was interrupted.`,
+Repeat the command after a change: it writes only the passages that differ, and resumes a load that was interrupted.
+Each directory in a namespace needs its own --metadata: a load that would replace or delete another's files is refused.`,
 		Example: `  agentos memory load manual ./docs --prune
   agentos memory load contracts ./acme --metadata partner=acme.example/tnt_sales`,
 		Args: cli.ExactArgs(2, "a namespace and a directory"),
@@ -115,7 +118,15 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 	if !hasText(documents) && (l.Prune || len(documents) == 0) {
 		return cli.UsageError("no text documents found in %s; nothing was changed", cli.Escape(dir))
 	}
-	return l.apply(ctx, a, documents)
+
+	l.WholeDirectory = true
+	err = l.apply(ctx, a, documents)
+	if errors.Is(err, docload.ErrOtherDirectory) {
+		return cli.Fail(cli.ExitConflict, fmt.Errorf("nothing was changed: %w", err),
+			"give each directory its own --metadata, such as --metadata team=it; to replace the loaded documents, "+
+				"first run agentos memory unload")
+	}
+	return err
 }
 
 // apply stores the documents, and prints the report.
@@ -145,10 +156,6 @@ func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []d
 		}
 		for _, source := range slices.Sorted(maps.Keys(l.Outdated)) {
 			a.Say("warning: searches still return the previously loaded content of %s", cli.Escape(source))
-		}
-		for _, source := range l.Replaced {
-			a.Say("warning: %s replaces a loaded file of the same name; if that came from another directory, "+
-				"load each with its own --metadata", cli.Escape(source))
 		}
 		bar = a.NewProgress(changes)
 	}

@@ -69,72 +69,118 @@ func (f *budgetFlags) add(flags *pflag.FlagSet) {
 	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs of a principal or a buyer; 0 lets no run start")
 }
 
-// budget returns the budget that the flags describe.
-func (f *budgetFlags) budget(flags *pflag.FlagSet) (client.BudgetRule, error) {
-	b := f.rule
-	b.LowerCap, b.Explicit = f.lowerCap.Fields()
-	if flags.Changed("max-runs") {
-		b.MaxConcurrentRuns = &f.maxRuns
+// read checks the flags, and completes f.rule. named says that the command names its budget.
+func (f *budgetFlags) read(cmd *cobra.Command, named bool) error {
+	if f.amount != "" {
+		parsed, err := cli.ParseBudget(f.amount)
+		if err != nil {
+			return err
+		}
+		f.rule.MaxCostUSD = parsed.MaxCostUSD
+		f.rule.Window = parsed.Window
 	}
 
 	switch {
-	case flags.Changed("id") && b.ID == "": // an unset shell variable must not change everybody's budget
-		return b, cli.UsageError("--id must not be empty; omit it to set the default")
 	case f.maxRuns < 0:
-		return b, cli.UsageError("--max-runs must not be negative")
-	case flags.Changed("budget"):
-		parsed, err := cli.ParseBudget(f.amount)
-		if err != nil {
-			return b, err
-		}
-		b.MaxCostUSD = parsed.MaxCostUSD
-		b.Window = parsed.Window
-	case f.lowerCap.Given():
-		return b, cli.UsageError("--lower-cap must be used with --budget")
-	case b.MaxConcurrentRuns == nil:
-		return b, cli.UsageError("--budget or --max-runs must be given")
-	default:
-		b.Window = client.NoWindow
+		return cli.UsageError("--max-runs must not be negative")
+	case named:
+		return nil
+	case f.rule.Per == "":
+		return cli.UsageError("%s requires --per", cmd.CommandPath())
+	case cli.Emptied(cmd, "id"): // an unset shell variable must not change everybody's budget
+		return errEmptyID()
+	case cli.Emptied(cmd, "budget"), cli.Emptied(cmd, "max-runs"):
+		return cli.UsageError("to remove a limit, name its budget; see agentos budgets list")
+	case f.amount == "" && f.lowerCap.Given():
+		return cli.UsageError("--lower-cap must be used with --budget")
+	case !cli.Given(cmd, "budget", "max-runs"):
+		return errNoLimit()
 	}
-	return b, nil
+	return nil
+}
+
+func errEmptyID() error { return cli.UsageError("--id must not be empty; omit it to set the default") }
+
+func errNoLimit() error {
+	return cli.UsageError("--budget or --max-runs must be given; to lift a budget's last limit, delete the budget")
+}
+
+// limits selects among the two limits of a budget.
+type limits struct{ cost, runs bool }
+
+// edit applies the flags of the selected limits to a budget.
+func (f *budgetFlags) edit(cmd *cobra.Command, c *cli.Conn, budgetID string, selected limits) (*client.BudgetRule, error) {
+	ctx := cmd.Context()
+	read := func() (*client.BudgetRule, error) { return c.GetBudget(ctx, budgetID) }
+
+	return cli.Edit(c, read, func(conditional *client.Client, stored *client.BudgetRule) (*client.BudgetRule, error) {
+		b := *cmp.Or(stored, new(client.BudgetRule))
+		cli.Set(cmd, "per", &b.Per, f.rule.Per)
+		cli.Set(cmd, "id", &b.ID, f.rule.ID)
+		if b.Per == "buyer" && cli.Given(cmd, "id") {
+			b.ID = buyerID(ctx, c, b.ID)
+		}
+
+		if selected.runs {
+			cli.Set(cmd, "max-runs", &b.MaxConcurrentRuns, &f.maxRuns)
+		}
+		if selected.cost {
+			cli.Set(cmd, "budget", &b.MaxCostUSD, f.rule.MaxCostUSD)
+			cli.Set(cmd, "budget", &b.Window, f.rule.Window)
+			f.lowerCap.Apply(&b.LowerCap, &b.Explicit)
+		}
+
+		b.Window = cmp.Or(b.Window, client.NoWindow)
+		if b.Window == client.NoWindow {
+			b.LowerCap = false
+			b.Explicit = client.BudgetFields{}
+		}
+
+		switch {
+		case b.Per == "":
+			return nil, cli.UsageError("%s requires --per", cmd.CommandPath())
+		case stored == nil && cli.Emptied(cmd, "id"):
+			return nil, errEmptyID()
+		case b.Window == client.NoWindow && selected.cost && f.lowerCap.Given():
+			return nil, cli.UsageError("--lower-cap must be used with --budget")
+		case b.Window == client.NoWindow && b.MaxConcurrentRuns == nil:
+			return nil, errNoLimit()
+		}
+		return conditional.PutBudget(ctx, budgetID, b)
+	})
 }
 
 func budgetsPutCommand(a *cli.App) *cobra.Command {
 	var flags budgetFlags
 	cmd := &cobra.Command{
-		Use: "put [BUDGET] --per KIND", Short: "Create or change a budget",
+		Use: "put [BUDGET] [--per KIND]", Short: "Create or change a budget",
 		Long: `Create or change a budget. It limits cost (--budget), concurrent runs (--max-runs), or both. Without --id, each
 principal, user, agent or buyer has these limits; a budget with --id takes its place for that window. A call needs room
 in all budgets that apply, and in the tenant's. A buyer's budget counts what its runs cost you, not what it pays.
 
 Without BUDGET, --budget and --lower-cap change the budget with the same --per, --id and window, and --max-runs changes
-the budget that limits their runs. A missing budget is created, and named after them. Other limits stay as they are.
-With BUDGET, that budget gets only the limits that you give. To lift a limit, delete its budget.`,
+the budget that limits their runs. A missing budget is created, and named after them.`,
 		Example: `  agentos budgets put --per principal --budget 5/day
   agentos budgets put --per user --id ann@example.com --budget 200/month
   agentos budgets put --per buyer --budget 2/day
   agentos budgets put --per principal --max-runs 5`,
-		Args: cli.MaxArgs(1, "one budget id"), PreRunE: cli.RequireFlags("per"),
+		Args: cli.MaxArgs(1, "one budget id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b, err := flags.budget(cmd.Flags())
-			if err != nil {
+			if err := flags.read(cmd, len(args) > 0); err != nil {
 				return err
 			}
 
-			err = cli.Fetch(a, cli.RoleTenantAdmin, budgetRows, func(c *cli.Conn) (*client.BudgetRule, error) {
-				if b.Per == "buyer" {
-					b.ID = buyerID(cmd.Context(), c, b.ID)
-				}
+			err := cli.Fetch(a, cli.RoleTenantAdmin, budgetRows, func(c *cli.Conn) (*client.BudgetRule, error) {
 				if len(args) > 0 {
-					return c.PutBudget(cmd.Context(), args[0], b)
+					return flags.edit(cmd, c, args[0], limits{cost: true, runs: true})
 				}
-				return putLimits(cmd.Context(), a, c, b)
+				return flags.editUnnamed(a, cmd, c)
 			})
 			if err != nil {
 				return err
 			}
 
-			if b.MaxConcurrentRuns != nil && *b.MaxConcurrentRuns == 0 {
+			if cli.Given(cmd, "max-runs") && !cli.Emptied(cmd, "max-runs") && flags.maxRuns == 0 {
 				a.Say("warning: --max-runs 0 lets no run start; to lift the limit, delete its budget")
 			}
 			a.Say("Counting starts when a budget first applies; earlier spending and runs are not included.")
@@ -142,7 +188,7 @@ With BUDGET, that budget gets only the limits that you give. To lift a limit, de
 		},
 	}
 	flags.add(cmd.Flags())
-	return cmd
+	return cli.Editing(cmd)
 }
 
 // buyerID returns the id under which a buyer is counted. Lists show a tenant of this cluster as
@@ -172,60 +218,65 @@ func buyerID(ctx context.Context, c *cli.Conn, name string) string {
 	return found
 }
 
-// putLimits puts a budget that has no name. Its limit on runs and its amount are put separately, so
-// that the result doesn't depend on which of them was set first.
-func putLimits(ctx context.Context, a *cli.App, c *cli.Conn, b client.BudgetRule) (*client.BudgetRule, error) {
-	if b.MaxConcurrentRuns != nil && b.Window != client.NoWindow {
-		onlyRuns := client.BudgetRule{Per: b.Per, ID: b.ID, Window: client.NoWindow, MaxConcurrentRuns: b.MaxConcurrentRuns}
-		stored, err := putLimits(ctx, a, c, onlyRuns)
+// editUnnamed edits the budgets that --per and --id select. The limit on runs and the amount are put
+// separately, so that the result doesn't depend on which of them was set first.
+func (f *budgetFlags) editUnnamed(a *cli.App, cmd *cobra.Command, c *cli.Conn) (*client.BudgetRule, error) {
+	ctx := cmd.Context()
+	subject := client.BudgetRule{Per: f.rule.Per, ID: f.rule.ID}
+	if subject.Per == "buyer" {
+		subject.ID = buyerID(ctx, c, subject.ID)
+	}
+
+	edit := func(window string, selected limits) (*client.BudgetRule, error) {
+		subject.Window = window
+		budgetID, err := matchBudget(ctx, c, subject)
 		if err != nil {
 			return nil, err
 		}
+		return f.edit(cmd, c, budgetID, selected)
+	}
 
+	if cli.Given(cmd, "max-runs") {
+		stored, err := edit(client.NoWindow, limits{runs: true})
+		if err != nil || f.amount == "" {
+			return stored, err
+		}
 		a.Say("The budget %s now limits concurrent runs to %s.", stored.BudgetID, runLimit(stored))
-		b.MaxConcurrentRuns = nil
 	}
-
-	named, err := matchBudget(ctx, c, b)
-	if err != nil {
-		return nil, err
-	}
-	return c.PutBudget(ctx, named.BudgetID, named)
+	return edit(f.rule.Window, limits{cost: true})
 }
 
-// matchBudget returns the existing budget that b changes, or else b with a new name. b has either an
-// amount or a limit on runs, and a budget with both keeps the other.
-func matchBudget(ctx context.Context, c *cli.Conn, b client.BudgetRule) (client.BudgetRule, error) {
+// matchBudget returns the id of the budget with b's subject and window, or else a new id. Without a
+// window, that is the budget which limits the subject's runs.
+func matchBudget(ctx context.Context, c *cli.Conn, b client.BudgetRule) (string, error) {
 	onlyRuns := b.Window == client.NoWindow
 	taken := map[string]bool{}
 
 	for other, err := range c.Budgets().All(ctx) {
+		if err != nil {
+			return "", err
+		}
+
 		sameSubject := other.Per == b.Per && other.ID == b.ID
-		switch {
-		case err != nil:
-			return b, err
-		case sameSubject && onlyRuns && other.MaxConcurrentRuns != nil:
-			other.MaxConcurrentRuns = b.MaxConcurrentRuns
-			return other, nil
-		case sameSubject && other.Window == b.Window:
-			b.BudgetID = other.BudgetID
-			b.MaxConcurrentRuns = other.MaxConcurrentRuns
-			return b, nil
+		limitsRuns := onlyRuns && other.MaxConcurrentRuns != nil
+		sameLimit := limitsRuns || other.Window == b.Window
+		if sameSubject && sameLimit {
+			return other.BudgetID, nil
 		}
 		taken[other.BudgetID] = true
 	}
 
-	b.BudgetID = b.Per + "-" + b.Window
+	budgetID := b.Per + "-" + b.Window
 	if onlyRuns {
-		b.BudgetID = b.Per + "-runs"
+		budgetID = b.Per + "-runs"
 	}
 	if b.ID != "" {
-		b.BudgetID += "-" + b.ID
+		budgetID += "-" + b.ID
 	}
-	for !id.Valid(b.BudgetID) || taken[b.BudgetID] {
-		b.BudgetID = fmt.Sprintf("budget-%.6x", sha256.Sum256([]byte(b.BudgetID)))
+	for !id.Valid(budgetID) || taken[budgetID] {
+		budgetID = fmt.Sprintf("budget-%.6x", sha256.Sum256([]byte(budgetID)))
 	}
-	return b, nil
+	return budgetID, nil
 }
 
 // runLimit returns a budget's limit on concurrent runs, or "".

@@ -2,10 +2,8 @@ package models
 
 import (
 	"context"
-	"encoding/pem"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -14,8 +12,6 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/secret"
-	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/model/backend"
 )
 
@@ -51,11 +47,7 @@ func backendCommands(a *cli.App) []*cobra.Command {
 }
 
 func modelsConnectCommand(a *cli.App) *cobra.Command {
-	var b client.BackendPut
-	var file, keyFile, onNodes string
-	var tenants []string
-	var exclusive bool
-	var credentials credentialFlags
+	var f backendFlags
 	cmd := &cobra.Command{
 		Use:   "put NAME",
 		Short: "Connect a model server, or change its settings",
@@ -73,55 +65,31 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
   agentos models put work --kind azure --url https://NAME.openai.azure.com/openai/v1 --key-file azure.key`,
 		Args: cli.ExactArgs(1, "a name for the backend"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if file != "" {
-				if err := a.ReadObject(cmd, file, "backend", &b); err != nil {
-					return err
-				}
-			}
-			if keyFile != "" {
-				key, err := modelKey(a, keyFile)
-				if err != nil {
-					return err
-				}
-				b.Key = &key
-			}
-			if onNodes != "" {
-				b.KeyFile = onNodes
-			}
-			if err := credentials.apply(&b); err != nil {
+			if err := f.read(a, cmd); err != nil {
 				return err
 			}
-			if a.Tenant != "" {
-				tenants = strings.Split(a.Tenant, ",")
-			}
-			if cmd.Flags().Changed("exclusive") {
-				b.Exclusive = &exclusive
-			}
-			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
-				return putBackend(a, cmd, c, args[0], b, tenants)
-			})
+			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error { return putBackend(a, cmd, c, args[0], &f) })
 		},
 	}
-	f := cmd.Flags()
-	f.StringVar(&b.Kind, "kind", "", "model provider or server software")
-	f.StringVar(&b.URL, "url", "", "the server's base URL, which usually ends in /v1")
-	f.StringVar(&keyFile, "key-file", "", "file that holds the key of the model server; it is sent to the node and encrypted there; - reads standard input")
-	f.StringVar(&onNodes, "node-key-file", "", "instead of --key-file: absolute path of a file with the key, which every node reads")
-	f.StringVar(&b.Region, "region", "", "region of the model provider, if it has regions")
-	f.BoolVar(&exclusive, "exclusive", false,
-		"only the backend's tenants can use it, as in a new one with --tenant; --exclusive=false shares it")
-	credentials.define(cmd)
-	cli.FileFlag(cmd, &file, "JSON or YAML file with fields of the backend, such as model_settings")
-	return cmd
+	f.add(cmd)
+	return cli.Editing(cmd)
 }
 
 // putBackend stores a backend, and says who can use it and for what.
-func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, b client.BackendPut, tenants []string) error {
-	got, err := c.PutBackend(cmd.Context(), name, b, tenants)
-	if fault.Is(err, fault.InvalidRequest) && b.Kind == "" && b.URL == "" && !slices.Contains(backend.Kinds(), name) {
-		if _, missing := c.GetBackend(cmd.Context(), name); missing == nil { // the node has used the stored server
-			return err
-		}
+func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, f *backendFlags) error {
+	var tenants []string
+	if a.Tenant != "" {
+		tenants = strings.Split(a.Tenant, ",")
+	}
+
+	var namesServer bool
+	read := func() (*client.ConnectedBackend, error) { return c.GetBackend(cmd.Context(), name) }
+	got, err := cli.Edit(c, read, func(conditional *client.Client, stored *client.ConnectedBackend) (*client.ConnectedBackend, error) {
+		b := f.apply(cmd, stored)
+		namesServer = stored != nil || b.Kind != "" || b.URL != ""
+		return conditional.PutBackend(cmd.Context(), name, b, tenants)
+	})
+	if fault.Is(err, fault.InvalidRequest) && !namesServer && !slices.Contains(backend.Kinds(), name) {
 		return cli.Fail(cli.ExitUsage, fmt.Errorf("%s is not a known provider; specify the model server with --url", name),
 			cmd.CommandPath()+" "+name+" --url http://127.0.0.1:8000/v1")
 	}
@@ -144,22 +112,6 @@ func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, b clie
 	}
 	sayEmbedding(a, got)
 	return sayTiers(cmd.Context(), a, c, got)
-}
-
-// modelKey reads the key of a model server from a file, or from standard input for "-".
-func modelKey(a *cli.App, name string) (string, error) {
-	if name == "-" {
-		text, err := a.ReadText("-")
-		return strings.TrimSpace(text), err
-	}
-	key, err := secret.ReadKey(name)
-	if err != nil {
-		if os.IsNotExist(err) {
-			return "", fmt.Errorf("failed to read the model server's API key: %w", err)
-		}
-		return "", cli.UsageError("failed to read the model server's API key: %w", err)
-	}
-	return key, nil
 }
 
 // sayEmbedding says which models get the memory of the tenants of a put.
@@ -284,39 +236,6 @@ tenant. The call is streamed and has the same output limit as a run's, so it fai
 	}
 	cmd.Flags().StringVar(&model, "model", "", "the model to call; the first chat model when left out, or else the first embedding model")
 	return cmd
-}
-
-// credentialFlags are the flags of "models put" for key commands, extra headers and a private CA.
-type credentialFlags struct{ keyCommand, headerFile, caFile string }
-
-func (c *credentialFlags) define(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.StringVar(&c.keyCommand, "key-command", "", "instead of --key-file: name of a command in the nodes' --model-key-commands-file")
-	f.StringVar(&c.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
-	f.StringVar(&c.caFile, "server-ca-file", "", "certificates of the private CA of the model server, PEM")
-}
-
-// apply puts what the flags name into b.
-func (c *credentialFlags) apply(b *client.BackendPut) (err error) {
-	if c.keyCommand != "" {
-		b.KeyCommand = c.keyCommand
-	}
-	if c.headerFile != "" {
-		if b.Headers, err = cli.ReadHeaders(c.headerFile); err != nil {
-			return err
-		}
-	}
-	if c.caFile != "" {
-		text, err := textfile.Read(c.caFile)
-		if err != nil {
-			return err
-		}
-		if block, _ := pem.Decode(text); block == nil || strings.Contains(string(text), "PRIVATE KEY") {
-			return cli.UsageError("%s must contain PEM certificates and no private key", c.caFile)
-		}
-		b.CAPEM = new(string(text))
-	}
-	return nil
 }
 
 // credentialRows shows where a backend's key comes from, and its headers and CA.

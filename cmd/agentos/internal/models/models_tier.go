@@ -1,6 +1,7 @@
 package models
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,8 +24,8 @@ func modelsTierCommand(a *cli.App) *cobra.Command {
 fails. Until they are set, each connected backend serves every tier with one model. Tiers are cluster-wide: a change
 applies to all tenants, whatever --tenant says.
 
-A canary is tried first for the chat calls of a percentage of the tenants or agents. Setting the
-tier without it removes it.`,
+A canary is tried first for the chat calls of a percentage of the tenants or agents. It ends with --canary "", or when
+the tier's models include it.`,
 		Example: `  agentos models tier
   agentos models tier fast local/qwen3,openai/gpt-4o-mini
   agentos models tier fast local/qwen3 --canary openai/gpt-4o-mini --percent 10
@@ -33,20 +34,15 @@ tier without it removes it.`,
 			if len(args) > 2 || len(args) == 0 && automatic || len(args) == 2 && automatic {
 				return cli.UsageError("%s: the arguments must be TIER MODEL[,MODEL...] or TIER --automatic", cmd.CommandPath())
 			}
-			switch {
-			case canary == client.Canary{}:
-			case len(args) != 2:
-				return cli.UsageError("--canary requires a tier and its models as arguments (example: agentos models tier fast " +
-					"local/qwen3 --canary MODEL --percent 10)")
-			case canary.Model == "":
-				return cli.UsageError("--canary is required: specify the model to test")
-			case !cmd.Flags().Changed("percent"):
-				return cli.UsageError("--percent is required: specify the canary model's share of traffic, from 1 to 100")
+			if len(args) == 0 || automatic {
+				return cli.RefuseFlags(cmd, "requires a tier whose models are set", "canary", "percent", "by")
 			}
 			return nil
 		},
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
-			if a.Tenant != "" && (automatic || len(args) == 2) {
+			edits := len(args) == 2 || cli.Given(cmd, "canary", "percent", "by")
+			changes := edits || automatic
+			if a.Tenant != "" && changes {
 				return cli.UsageError("tiers are cluster-wide, so this change would affect all tenants, not only %s; to choose "+
 					"a model for one tenant, set model_ref in its agents", cli.Escape(a.Tenant))
 			}
@@ -56,8 +52,8 @@ tier without it removes it.`,
 					return err
 				}
 				return a.PrintDone("automatic", args[0])
-			case len(args) == 2:
-				return setTier(cmd.Context(), a, c, args[0], args[1], canary)
+			case edits:
+				return setTier(a, cmd, c, args, canary)
 			}
 			all, err := c.Tiers().Page(cmd.Context(), "", 0)
 			if err != nil {
@@ -80,33 +76,71 @@ tier without it removes it.`,
 	cmd.Flags().BoolVar(&automatic, "automatic", false, "return to automatic model selection")
 	cmd.Flags().StringVar(&canary.Model, "canary", "", "model to try first for a share of the chat calls")
 	cmd.Flags().IntVar(&canary.Percent, "percent", 0, "the canary's share, 1 to 100")
-	cmd.Flags().StringVar(&canary.By, "by", "", "split the canary's share by tenant or agent; by default as the current canary does, or by tenant")
-	return cmd
+	cmd.Flags().StringVar(&canary.By, "by", "", "split the canary's share by tenant or agent; by tenant by default")
+	return cli.Editing(cmd)
 }
 
-func setTier(ctx context.Context, a *cli.App, c *cli.Conn, tier, models string, canary client.Canary) error {
-	var with *client.Canary
-	if canary.Model != "" {
-		with = &canary
-	}
-	var before client.Tier
+// getTier returns one tier. An unknown one is empty, and its put says why.
+func getTier(ctx context.Context, c *cli.Conn, name string) (*client.Tier, error) {
 	for t, err := range c.Tiers().All(ctx) {
+		if err != nil || t.Tier == name {
+			return &t, err
+		}
+	}
+	return new(client.Tier), nil
+}
+
+// editCanary returns the canary that the flags make of stored, or nil. models are the tier's new models.
+func editCanary(cmd *cobra.Command, stored *client.Canary, given client.Canary, models []string) (*client.Canary, error) {
+	canary := *cmp.Or(stored, new(client.Canary))
+	if slices.Contains(models, canary.Model) && !cli.Given(cmd, "percent", "by") { // it is promoted
+		canary.Model = ""
+	}
+
+	cli.Set(cmd, "canary", &canary.Model, given.Model)
+	cli.Set(cmd, "percent", &canary.Percent, given.Percent)
+	cli.Set(cmd, "by", &canary.By, given.By)
+
+	switch {
+	case canary.Model == "" && given == client.Canary{}:
+		return nil, nil
+	case canary.Model == "":
+		return nil, cli.UsageError("--canary is required: specify the model to test")
+	case stored == nil && !cli.Given(cmd, "percent"):
+		return nil, cli.UsageError("--percent is required: specify the canary model's share of traffic, from 1 to 100")
+	}
+	return &canary, nil
+}
+
+// setTier edits the tier args[0]. args[1], if there is one, has its models.
+func setTier(a *cli.App, cmd *cobra.Command, c *cli.Conn, args []string, given client.Canary) error {
+	ctx := cmd.Context()
+	read := func() (*client.Tier, error) { return getTier(ctx, c, args[0]) }
+
+	var before *client.Tier
+	t, err := cli.Edit(c, read, func(conditional *client.Client, stored *client.Tier) (*client.Tier, error) {
+		before = cmp.Or(stored, new(client.Tier))
+		models := before.Models
+		if len(args) == 2 {
+			models = strings.Split(strings.ReplaceAll(args[1], " ", ""), ",")
+		} else if !before.Set {
+			return nil, cli.UsageError("--canary requires a tier and its models as arguments (example: agentos models tier fast " +
+				"local/qwen3 --canary MODEL --percent 10)")
+		}
+
+		added := slices.DeleteFunc(slices.Clone(models), func(m string) bool { return slices.Contains(before.Models, m) })
+		canary, err := editCanary(cmd, before.Canary, given, added)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if t.Tier == tier {
-			before = t
-		}
-	}
-	if !before.Set { // the list leaves out the built-in model, which embeds while no other does
-		before.Models = append(before.Models, builtin.Name+"/"+builtin.Embed)
-	}
-	if with != nil && with.By == "" && before.Canary != nil {
-		with.By = before.Canary.By
-	}
-	t, err := c.PutTierWithCanary(ctx, tier, strings.Split(strings.ReplaceAll(models, " ", ""), ","), with)
+		return conditional.PutTierWithCanary(ctx, args[0], models, canary)
+	})
 	if err != nil {
 		return err
+	}
+
+	if !before.Set { // the list leaves out the built-in model, which embeds while no other does
+		before.Models = append(before.Models, builtin.Name+"/"+builtin.Embed)
 	}
 	all := client.Tier{Models: t.Models}
 	if t.Canary != nil {

@@ -32,7 +32,7 @@ func grantsCommand(a *cli.App) *cobra.Command {
 		&cobra.Command{
 			Use: "grants", Short: "Manage what the tenants of peers may do here",
 			Long: `A grant lets a peer's tenant, named ORGANISATION/TENANT, act as one of yours. "agentos offers put" creates
-the grant that an offer needs. "agentos peerings exports" replaces all grants of a peer at once.
+the grant that an offer needs. "agentos peerings exports" changes several grants of a peer at once.
 A customer's grant is named by the customer's id, or by prg_local/ID.`,
 			Example: "  agentos grants list\n  agentos grants put globex/tnt_sales --tenant tnt_partner --agents agt_quote",
 		},
@@ -45,7 +45,7 @@ A customer's grant is named by the customer's id, or by prg_local/ID.`,
 		grantCommand(a, &cobra.Command{
 			Use: "delete ORGANISATION/TENANT", Short: "Delete a grant", Example: "  agentos grants delete globex/tnt_sales",
 		}, func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
-			if _, err := changeGrants(ctx, a, c, p.ID, grantChange{keep: true, remove: []string{theirs}}); err != nil {
+			if _, err := changeGrants(ctx, a, c, p.ID, removeGrants(theirs)); err != nil {
 				return err
 			}
 			return a.PrintDone("deleted", cli.Escape(cmp.Or(p.Organization, p.ID)+"/"+theirs))
@@ -119,7 +119,7 @@ func localPeering(ctx context.Context, a *cli.App, c *cli.Conn, buyerID string) 
 func showGrant(ctx context.Context, a *cli.App, c *cli.Conn, p *client.Peering, theirs string) error {
 	i := grantOf(p.Exports, theirs)
 	if i < 0 || p.State == "revoked" {
-		return fault.New(fault.NotFound, "There is no grant for the peer's tenant %q.", theirs)
+		return errNoGrant(theirs)
 	}
 	a.SayWarnings(c)
 	offers, err := peeringOffers(ctx, c, p)
@@ -184,25 +184,25 @@ func grantsListCommand(a *cli.App) *cobra.Command {
 func grantsPutCommand(a *cli.App) *cobra.Command {
 	var f grantFlags
 	cmd := &cobra.Command{
-		Use: "put ORGANISATION/TENANT", Short: "Create a grant, or change the settings that you name",
-		Long: `Create a grant, or change the settings that you name. Other grants stay as they are. A new grant needs
+		Use: "put ORGANISATION/TENANT", Short: "Create or change a grant",
+		Long: `Create or change a grant. A new grant needs
 --agents, and --tenant: the tenant of yours that theirs acts as. The peer gets the results of those agents, but neither
 their tool calls nor your tenant's memory.`,
 		Example: "  agentos grants put globex/tnt_sales --tenant tnt_partner --agents agt_quote --max-runs 5\n" +
 			"  agentos grants put globex/tnt_sales --budget 500/month",
 	}
 	f.addSettings(cmd.Flags())
-	return grantCommand(a, cmd, func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
+	return grantCommand(a, cli.Editing(cmd), func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
 		if f.tenants = []string{theirs}; a.Tenant != "" {
 			f.tenants[0] += "=" + a.Tenant
 		} else if grantOf(p.Exports, theirs) < 0 {
 			return cli.UsageError("a new grant requires --tenant: specify the local tenant in which the peer's runs execute")
 		}
-		grants, err := readGrants(a, cmd, &f)
+		change, err := f.editGrants(cmd)
 		if err != nil {
 			return err
 		}
-		p, err = changeGrants(ctx, a, c, p.ID, grantChange{grants: grants, keep: true, tenants: f.tenants, flags: cmd.Flags()})
+		p, err = changeGrants(ctx, a, c, p.ID, change)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"cmp"
+	"context"
 	"strings"
 	"time"
 
@@ -53,7 +54,7 @@ func offersUseCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "use ORGANISATION/AGENT", Short: "Accept a peer's offer, and route its agent's runs to the peer",
 		Long: `Accept a peer's offer: write a route with its current price, and pin its description and schemas. A higher price is
-refused until you use the offer again.
+refused until you use the offer again without a setting. With settings, the command changes those and keeps the terms.
 
 The peer gets runs up to the class internal. What is sent is redacted, and the answers get the redacted values back.
 ` + cli.RedactionHelp + `
@@ -72,7 +73,11 @@ them, such as a coding agent.`,
 				return err
 			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
-				return c.UseOffer(cmd.Context(), organization, agentID, u)
+				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
+				if err == nil && cli.Given(cmd, "require-receipts") && !u.RequireReceipts {
+					err = waiveReceipts(cmd.Context(), c.Aside(), used.Route.ID)
+				}
+				return used, err
 			})
 		},
 	}
@@ -84,19 +89,42 @@ them, such as a coding agent.`,
 	flags.BoolVar(&u.Also, "also", false, "split the runs between the peer and your existing agent or route with this id")
 	flags.StringVar(&u.OnFailure, "on-failure", "", cli.OnFailureUsage)
 	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the peer has announced, from its date on")
-	flags.StringVar(&u.PolicyID, "ruleset", "", "ruleset that redacts what is sent; pol_default when left out")
+	flags.StringVar(&u.PolicyID, "ruleset", "", "ruleset that redacts what is sent; pol_default for a new route")
 	cli.AliasFlag(flags, "ruleset", "policy")
 	flags.StringVar(&u.MaxDataClassification, "max-class", "", cli.MaxClassUsage)
 	flags.BoolVar(&u.RequireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
 	cli.ClientToolsFlags(cmd)
 	flags.BoolVar(&u.RestoreValues, "restore-values", false, cli.RestoreValuesUsage)
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this peer without redacting them")
-	return cmd
+	return cli.Editing(cmd)
 }
 
-// readSwitches completes u with the settings that a flag can turn on or off.
+// waiveReceipts turns off a route's require_receipts, which the use of an offer can only turn on.
+func waiveReceipts(ctx context.Context, c *cli.Conn, routeID string) error {
+	read := func() (*client.Route, error) { return c.GetRoute(ctx, routeID) }
+
+	_, err := cli.Edit(c, read, func(conditional *client.Client, route *client.Route) (*client.Route, error) {
+		if route == nil || !route.RequireReceipts {
+			return route, nil
+		}
+
+		route.RequireReceipts = false
+		return conditional.PutRoute(ctx, routeID, *route)
+	})
+	return err
+}
+
+// readSwitches completes u with the settings that a flag can turn off or remove.
 func readSwitches(cmd *cobra.Command, u *client.OfferUse) (err error) {
 	u.NoRestoreValues = cmd.Flags().Changed("restore-values") && !u.RestoreValues
+	u.NoHistory = cli.Given(cmd, "history") && !u.History
+	u.NoRedact = u.NoRedact || cli.Emptied(cmd, "ruleset")
+	if cli.Emptied(cmd, "max-class") {
+		u.MaxDataClassification = "restricted"
+	}
+	if cli.Emptied(cmd, "on-failure") {
+		u.OnFailure = "none"
+	}
 
 	if u.ClientTools, u.NoClientTools, err = cli.Switch(cmd, "client-tools"); err != nil {
 		return err

@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/offer"
 )
 
@@ -38,8 +37,8 @@ func offersAddCommand(a *cli.App) *cobra.Command {
 		Short: "Offer an agent, a tool or a model to a peer or a customer",
 		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant
 that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
-tool or the model; AGENT is then its id. An offer to a peer is free without a price. Adding an offer again changes it:
-a price is replaced as a whole, and everything that you leave out stays.
+tool or the model; AGENT is then its id. An offer to a peer is free without a price. A new price must name all
+parts of the present one, except that --per-run 0 makes the offer free.
 
 --to-customer sells to somebody without a node, and needs a price; --per-run 0 makes the offer free. The first offer
 creates the customer's tenant and key. With your own organisation's name, --to offers to an existing tenant of this
@@ -53,16 +52,13 @@ cluster.`,
 			if err := f.complete(a, cmd, args); err != nil {
 				return err
 			}
-			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) (err error) {
-				if f.offer.Terms, err = f.terms(cmd.Context(), cmd.Flags(), c); err != nil {
-					return err
-				}
+			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
 				if f.offer.CustomerID != "" {
-					return f.putForCustomer(cmd.Context(), a, c)
+					return f.putForCustomer(a, cmd, c)
 				}
-				o, err := c.AddOffer(cmd.Context(), f.offer)
+				o, err := f.edit(a, cmd, c, (*client.Client).AddOffer)
 				if err != nil {
-					return hintAtMissing(err, f.offer.TenantID)
+					return err
 				}
 				if f.offer.PartnerTenantID == "" {
 					a.Say("warning: only the tenant %s of %s sees this offer; if the buyer's tenant has another id, "+
@@ -77,7 +73,7 @@ cluster.`,
 		},
 	}
 	f.add(cmd.Flags())
-	return cmd
+	return cli.Editing(cmd)
 }
 
 func limitRows(t *cli.Table, limits *client.GrantQuotas) {
@@ -115,7 +111,7 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 	f.budget.add(flags)
 }
 
-// complete fills in f.offer, except for its terms.
+// complete fills in f.offer, except for its terms and limits.
 func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) error {
 	o := &f.offer
 	o.Organization, o.PartnerTenantID, _ = strings.Cut(f.to, "/")
@@ -162,12 +158,10 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 			return cli.UsageError("invalid --from %q: must be a date such as 2027-01-31, or an RFC 3339 time", f.from)
 		}
 	}
-	var g client.Grant
-	err = f.budget.apply(&g)
-	if g.Quotas != nil {
-		o.Budget, o.MaxRunCostUSD = g.Quotas.Budget, g.Quotas.MaxRunCostUSD
+	if cli.Emptied(cmd, "journal") {
+		o.Journal = "withheld"
 	}
-	return err
+	return f.budget.read()
 }
 
 // hintAtMissing adds the list to look at to an error that says what a new offer names and doesn't exist.
@@ -204,61 +198,6 @@ func offerLimits(ctx context.Context, a *cli.App, c *cli.Conn, o *client.Offer) 
 			cli.FormatDollars(o.Terms.PerRunUSD), cli.FormatDollars(q.Budget.MaxCostUSD), cli.Escape(q.Budget.Window))
 	}
 	return q
-}
-
-// terms returns the terms that the flags ask for, or nil if they say nothing about them. What they leave
-// out is taken from the existing offer, so that changing one thing doesn't make it free.
-func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *cli.Conn) (*client.Terms, error) {
-	priced := slices.ContainsFunc([]string{"per-run", "per-million-in", "per-million-out"}, flags.Changed)
-	if !priced && !slices.ContainsFunc([]string{"cap", "subcontracts", "repeatable"}, flags.Changed) {
-		return nil, nil
-	}
-	o := &f.offer
-	agentID := cmp.Or(o.AgentID, offer.DerivedAgentID(cmp.Or(o.ToolID, o.ModelRef)))
-	to := cmp.Or(o.Organization, id.LocalPeerings) + "/" + cmp.Or(o.CustomerID, o.PartnerTenantID, o.TenantID)
-	existing, err := findOffers(ctx, c, o.TenantID, agentID, to)
-	if err != nil {
-		return nil, err
-	}
-	if len(existing) == 0 && o.CustomerID != "" && !priced {
-		return nil, cli.UsageError("a new offer to a customer must have a price; to make it free, use --per-run 0")
-	}
-
-	var t client.Terms
-	if len(existing) > 0 {
-		t = existing[0].Terms
-	}
-	if priced {
-		t = client.Terms{Subcontracts: t.Subcontracts, Repeatable: t.Repeatable}
-	}
-	if flags.Changed("repeatable") {
-		t.Repeatable = f.repeatable
-	}
-	if flags.Changed("subcontracts") {
-		t.Subcontracts = f.subcontracts
-	}
-	for _, flag := range [...]struct {
-		name, text string
-		amount     *float64
-	}{
-		{"per-run", f.perRun, &t.PerRunUSD},
-		{"per-million-in", f.perIn, &t.PerMillionInputUSD},
-		{"per-million-out", f.perOut, &t.PerMillionOutputUSD},
-		{"cap", f.limit, &t.CapUSD},
-	} {
-		if !flags.Changed(flag.name) {
-			continue
-		}
-		if strings.ContainsAny(flag.text, "$,") {
-			return nil, cli.UsageError("invalid --%s %q: must be an amount in USD such as 0.50"+cli.DollarsHint, flag.name, flag.text)
-		}
-		amount, err := negotiation.ParseAmount(flag.text)
-		if err != nil {
-			return nil, cli.UsageError("invalid --%s %q: %v (example: 0.50)", flag.name, flag.text, err)
-		}
-		*flag.amount = amount.USD()
-	}
-	return &t, nil
 }
 
 // findOffers returns this cluster's offers of an agent. tenantID and to, as ORGANISATION[/TENANT], narrow

@@ -15,7 +15,8 @@ import (
 )
 
 // putForCustomer stores an offer to a customer, and prints how to call it.
-func (f *offerFlags) putForCustomer(ctx context.Context, a *cli.App, c *cli.Conn) error {
+func (f *offerFlags) putForCustomer(a *cli.App, cmd *cobra.Command, c *cli.Conn) error {
+	ctx := cmd.Context()
 	var file *cli.OutFile
 	// An existing customer gets no key, so repeating the command leaves its file alone.
 	_, err := c.BaseClient().GetTenant(ctx, f.offer.CustomerID)
@@ -26,9 +27,14 @@ func (f *offerFlags) putForCustomer(ctx context.Context, a *cli.App, c *cli.Conn
 		return err
 	}
 	defer file.Discard()
-	o, access, err := c.AddCustomerOffer(ctx, f.offer)
-	if err != nil {
-		return hintAtMissing(err, f.offer.TenantID)
+
+	var access *client.CustomerAccess
+	o, err := f.edit(a, cmd, c, func(c *client.Client, ctx context.Context, o client.NewOffer) (added *client.Offer, err error) {
+		added, access, err = c.AddCustomerOffer(ctx, o)
+		return added, err
+	})
+	if o == nil {
+		return err
 	}
 	a.SayWarnings(c)
 	shown, unsaved := file.PutSecret(access.Secret)
@@ -45,7 +51,7 @@ func (f *offerFlags) putForCustomer(ctx context.Context, a *cli.App, c *cli.Conn
 	}{o, access}
 	limits := offerLimits(ctx, a, c, o)
 
-	return errors.Join(unsaved, a.PrintResult(result, func(t *cli.Table) {
+	return errors.Join(err, unsaved, a.PrintResult(result, func(t *cli.Table) {
 		offerRows(t, o)
 		limitRows(t, limits)
 		t.Row("key", cmp.Or(shown, "unchanged"))

@@ -25,15 +25,17 @@ type grantFlags struct {
 	cost                    budgetFlags
 }
 
-// grantSettings are the flags that each set one part of a grant.
-var grantSettings = []string{"scopes", "agents", "max-runs", "budget", "lower-cap", "max-run-cost", "max-class", "journal"}
+// grantSettings returns the flags that each set one part of a grant.
+func grantSettings() []string {
+	return []string{"scopes", "agents", "max-runs", "budget", "lower-cap", "max-run-cost", "max-class", "journal"}
+}
 
 // addSettings adds the flags of grantSettings.
 func (f *grantFlags) addSettings(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.scopes, "scopes", nil,
 		"scopes to grant; a new grant gets runs:create, runs:read, runs:cancel and tools:invoke")
 	flags.StringSliceVar(&f.agents, "agents", nil, "agents that they may run, or '*' for all; required for a new grant")
-	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs; only the tenant's own limit when left out")
+	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs; by default only the tenant's own limit")
 	f.cost.add(flags)
 	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification to accept: public, internal, confidential or restricted")
 	flags.StringVar(&f.journal, "journal", "",
@@ -44,27 +46,21 @@ func peeringExportsCommand(a *cli.App) *cobra.Command {
 	var f grantFlags
 	cmd := &cobra.Command{
 		Use:   "exports PEERING",
-		Short: "Set several grants at once; see also agentos grants",
-		Long: `Set the grants of the other organisation. Each --tenant THEIRS=OURS lets one of their tenants act as one
-of yours, within --agents and the other flags. One name is enough if both tenants have the same id. To set grants with
-different settings at once, use --file with {"exports": [grant, …]}.
-
-Without --add or --remove, the command replaces all existing grants and lists them. A replaced grant keeps its
-agents, scopes and journal unless you name them. The command refuses a replacement that would widen a grant with offers.
-With --add, an existing grant changes only in the settings that you name.`,
-		Example: "  agentos peerings exports globex --add --tenant tnt_demo --agents agt_quote_v1\n" +
-			"  agentos peerings exports globex --add --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
-			"  agentos peerings exports globex --add --tenant tnt_sales=tnt_partner --budget 500/month\n" +
+		Short: "Change several grants at once; see also agentos grants",
+		Long: `Create or change grants of the other organisation. Each --tenant THEIRS=OURS lets one of their tenants act as one
+of yours, within --agents and the other flags. One name is enough for an existing grant, or if both tenants have the same
+id. Other grants stay. --file, with {"exports": [grant, …]}, replaces all grants.`,
+		Example: "  agentos peerings exports globex --tenant tnt_demo --agents agt_quote_v1\n" +
+			"  agentos peerings exports globex --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
+			"  agentos peerings exports globex --tenant tnt_sales=tnt_partner --budget 500/month\n" +
 			"  agentos peerings exports globex --none",
 		Args: cli.ExactArgs(1, "one organisation or peering id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			grants, err := readGrants(a, cmd, &f)
+			change, err := f.exportsChange(a, cmd)
 			if err != nil {
 				return err
 			}
 			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
-				change := grantChange{grants: grants, keep: f.add || len(f.remove) > 0, remove: f.remove, scopes: f.addScopes}
-				change.tenants, change.flags = f.tenants, cmd.Flags()
 				p, err := changeGrants(cmd.Context(), a, c, args[0], change)
 				if err != nil {
 					return err
@@ -78,82 +74,138 @@ With --add, an existing grant changes only in the settings that you name.`,
 	flags.StringArrayVar(&f.tenants, "tenant", nil, "their tenant and the one of ours that it acts as, THEIRS=OURS; may be repeated")
 	f.addSettings(flags)
 	flags.StringVarP(&f.file, "file", "f", "", "take the grants from this JSON or YAML file; - for standard input")
-	flags.BoolVar(&f.add, "add", false, "keep the grants of their other tenants, and change only the named settings of an existing grant")
+	flags.BoolVar(&f.add, "add", false, "with --file: keep the grants of the tenants that it doesn't list")
 	flags.StringArrayVar(&f.remove, "remove", nil, "remove only the grant of this tenant of theirs; may be repeated")
 	flags.StringSliceVar(&f.addScopes, "add-scope", nil, "add this scope to the grant of each --tenant, and change nothing else")
 	flags.BoolVar(&f.none, "none", false, "remove all grants")
-	return cmd
+	return cli.Editing(cmd)
 }
 
-// readGrants returns the grants that the flags or the file describe.
-func readGrants(a *cli.App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) {
+// exportsChange returns the change that the flags of "peerings exports" describe.
+func (f *grantFlags) exportsChange(a *cli.App, cmd *cobra.Command) (grantChange, error) {
+	if err := f.checkExports(cmd); err != nil {
+		return nil, err
+	}
+
+	switch {
+	case f.none:
+		return func([]client.Grant) ([]client.Grant, error) { return nil, nil }, nil
+	case len(f.remove) > 0:
+		return removeGrants(f.remove...), nil
+	case f.file == "":
+		return f.editGrants(cmd)
+	}
+
+	var body struct {
+		Exports []client.Grant `json:"exports"`
+	}
+	if err := a.ReadObject(cmd, f.file, "peering", &body); err != nil {
+		return nil, err
+	}
+	if body.Exports == nil {
+		return nil, cli.UsageError("%s must list the grants in the field \"exports\"; to remove all grants, use --none", f.file)
+	}
+
+	return func(stored []client.Grant) ([]client.Grant, error) {
+		replaced := func(g client.Grant) bool { return !f.add || grantOf(body.Exports, g.TenantID) >= 0 }
+		return append(slices.DeleteFunc(stored, replaced), body.Exports...), nil
+	}, nil
+}
+
+// checkExports refuses the flags that can't be combined.
+func (f *grantFlags) checkExports(cmd *cobra.Command) error {
 	ways := 0
 	for _, given := range []bool{len(f.tenants) > 0, f.file != "", f.none, len(f.remove) > 0} {
 		if given {
 			ways++
 		}
 	}
-	if ways != 1 {
-		return nil, cli.UsageError("%s requires exactly one of --tenant, --file, --remove or --none", cmd.CommandPath())
+
+	switch {
+	case ways != 1:
+		return cli.UsageError("%s requires exactly one of --tenant, --file, --remove or --none", cmd.CommandPath())
+	case f.add && f.none:
+		return cli.UsageError("--add requires --tenant or --file")
+	case len(f.tenants) == 0:
+		return cli.RefuseFlags(cmd, "requires --tenant", append(grantSettings(), "add-scope")...)
+	case len(f.addScopes) > 0:
+		return cli.RefuseFlags(cmd, "can't be used with --add-scope", grantSettings()...)
 	}
-	if f.add && f.none {
-		return nil, cli.UsageError("--add requires --tenant or --file")
-	}
-	flags := cmd.Flags()
-	if len(f.addScopes) > 0 && len(f.tenants) == 0 {
-		return nil, cli.UsageError("--add-scope requires --tenant")
-	}
-	for _, name := range grantSettings {
-		switch {
-		case flags.Changed(name) && len(f.tenants) == 0:
-			return nil, cli.UsageError("--%s requires --tenant", name)
-		case flags.Changed(name) && len(f.addScopes) > 0:
-			return nil, cli.UsageError("--%s can't be used with --add-scope", name)
-		}
-	}
-	if f.none {
-		return nil, nil
-	}
-	if f.file != "" {
-		var body struct {
-			Exports []client.Grant `json:"exports"`
-		}
-		if err := a.ReadObject(cmd, f.file, "peering", &body); err != nil {
-			return nil, err
-		}
-		if body.Exports == nil {
-			return nil, cli.UsageError("%s must list the grants in the field \"exports\"; to remove all grants, use --none", f.file)
-		}
-		return body.Exports, nil
-	}
+	return nil
+}
+
+// editGrants returns the change that applies the flags to the grant of each of f.tenants.
+func (f *grantFlags) editGrants(cmd *cobra.Command) (grantChange, error) {
 	if f.maxRuns < 0 {
 		return nil, cli.UsageError("--max-runs must not be negative")
 	}
-	grants := make([]client.Grant, len(f.tenants))
-	for i, pair := range f.tenants {
+	if err := f.cost.read(); err != nil {
+		return nil, err
+	}
+
+	named := make(map[string]bool)
+	for _, pair := range f.tenants {
 		theirs, ours, two := strings.Cut(pair, "=")
-		if !two {
-			ours = theirs
-		}
-		if theirs == "" || ours == "" {
+		lacksOurs := two && ours == ""
+		if theirs == "" || lacksOurs {
 			return nil, cli.UsageError("invalid --tenant %q: must be THEIRS=OURS (the peer's tenant id and the local tenant id)", pair)
 		}
-		g := client.Grant{TenantID: theirs, LocalTenantID: ours, MaxDataClassification: f.maxClass, Journal: f.journal}
-		if flags.Changed("scopes") {
-			g.Scopes = append([]string{}, f.scopes...)
+		if named[theirs] {
+			return nil, cli.UsageError("invalid --tenant %q: a tenant of the peer must be named only once", pair)
 		}
-		if flags.Changed("agents") {
-			g.Agents = append([]string{}, f.agents...)
-		}
-		if flags.Changed("max-runs") {
-			g.Quotas = &client.GrantQuotas{MaxConcurrentRuns: &f.maxRuns}
-		}
-		if err := f.cost.apply(&g); err != nil {
-			return nil, err
-		}
-		grants[i] = g
+		named[theirs] = true
 	}
-	return grants, nil
+
+	return func(grants []client.Grant) ([]client.Grant, error) {
+		for _, pair := range f.tenants {
+			theirs, ours, _ := strings.Cut(pair, "=")
+
+			if grantOf(grants, theirs) < 0 {
+				if len(f.addScopes) > 0 {
+					return nil, errNoGrant(theirs)
+				}
+				grants = append(grants, client.Grant{TenantID: theirs, LocalTenantID: theirs})
+			}
+
+			g := &grants[grantOf(grants, theirs)]
+			g.LocalTenantID = cmp.Or(ours, g.LocalTenantID)
+			if err := f.apply(cmd, g); err != nil {
+				return nil, err
+			}
+		}
+		return grants, nil
+	}, nil
+}
+
+// apply changes the settings of g that the flags name. The node keeps what a grant omits, so an empty
+// flag is sent as the value that it stands for.
+func (f *grantFlags) apply(cmd *cobra.Command, g *client.Grant) error {
+	if cli.Given(cmd, "scopes") {
+		g.Scopes = append([]string{}, f.scopes...)
+	}
+	for _, scope := range f.addScopes {
+		if !slices.Contains(g.Scopes, scope) {
+			g.Scopes = append(g.Scopes, scope)
+		}
+	}
+
+	if cli.Given(cmd, "agents") {
+		g.Agents = append([]string{}, f.agents...)
+	}
+	if cli.Given(cmd, "max-class") {
+		g.MaxDataClassification = cmp.Or(f.maxClass, "restricted")
+	}
+	if cli.Given(cmd, "journal") {
+		g.Journal = cmp.Or(f.journal, "withheld")
+	}
+
+	if !cli.Given(cmd, "max-runs", "budget", "lower-cap", "max-run-cost") {
+		return nil
+	}
+	g.Quotas = cmp.Or(g.Quotas, new(client.GrantQuotas))
+	cli.Set(cmd, "max-runs", &g.Quotas.MaxConcurrentRuns, &f.maxRuns)
+	g.Quotas.Explicit.MaxConcurrentRuns = cli.Emptied(cmd, "max-runs")
+	return f.cost.apply(cmd, g.Quotas)
 }
 
 // warnOfSharedMemory warns of tenants whose memory a peering's grants share with other grants.
@@ -189,6 +241,8 @@ func usesMemory(g *client.Grant) bool {
 type budgetFlags struct {
 	budget, maxRunCost string
 	lowerCap           cli.LowerCap
+	// parsed has the amounts that read has parsed.
+	parsed client.GrantQuotas
 }
 
 func (f *budgetFlags) add(flags *pflag.FlagSet) {
@@ -197,30 +251,44 @@ func (f *budgetFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.maxRunCost, "max-run-cost", "", "maximum cost of one run, in USD; by default a hundredth of --budget, if that is set")
 }
 
-// apply sets the limits that were given in g.
-func (f *budgetFlags) apply(g *client.Grant) error {
-	if f.lowerCap.Given() && f.budget == "" {
-		return cli.UsageError("--lower-cap must be used with --budget")
-	}
-	if f.budget == "" && f.maxRunCost == "" {
-		return nil
-	}
-	if g.Quotas == nil {
-		g.Quotas = new(client.GrantQuotas)
-	}
-	var err error
+// read parses the amounts.
+func (f *budgetFlags) read() (err error) {
 	if f.budget != "" {
-		if g.Quotas.Budget, err = cli.ParseBudget(f.budget); err != nil {
+		if f.parsed.Budget, err = cli.ParseBudget(f.budget); err != nil {
 			return err
 		}
-		g.Quotas.Budget.LowerCap, g.Quotas.Budget.Explicit = f.lowerCap.Fields()
 	}
+
 	if f.maxRunCost != "" {
 		amount, ok := cli.ParseDollars(f.maxRunCost)
 		if !ok {
 			return cli.UsageError("invalid --max-run-cost %q: must be an amount in USD such as 0.50"+cli.DollarsHint, f.maxRunCost)
 		}
-		g.Quotas.MaxRunCostUSD = &amount
+		f.parsed.MaxRunCostUSD = &amount
+	}
+	return nil
+}
+
+// apply changes the limits on cost that the flags name.
+func (f *budgetFlags) apply(cmd *cobra.Command, q *client.GrantQuotas) error {
+	var budget client.GrantBudget
+	if q.Budget != nil {
+		budget = *q.Budget
+	}
+	if given := f.parsed.Budget; given != nil {
+		budget.MaxCostUSD = given.MaxCostUSD
+		budget.Window = given.Window
+	}
+
+	cli.Set(cmd, "budget", &q.Budget, &budget)
+	cli.Set(cmd, "max-run-cost", &q.MaxRunCostUSD, f.parsed.MaxRunCostUSD)
+	q.Explicit.Budget = cli.Emptied(cmd, "budget")
+	q.Explicit.MaxRunCostUSD = cli.Emptied(cmd, "max-run-cost")
+
+	if q.Budget != nil {
+		f.lowerCap.Apply(&q.Budget.LowerCap, &q.Budget.Explicit)
+	} else if f.lowerCap.Given() {
+		return cli.UsageError("--lower-cap must be used with --budget")
 	}
 	return nil
 }

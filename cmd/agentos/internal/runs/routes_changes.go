@@ -2,14 +2,10 @@ package runs
 
 import (
 	"cmp"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf16"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/routeedit"
@@ -101,41 +97,4 @@ func weightedTargets(list []client.RouteTarget) string {
 		parts[i] = routeedit.Name(target) + "=" + strconv.Itoa(*cmp.Or(target.Weight, new(1)))
 	}
 	return strings.Join(parts, ", ")
-}
-
-// sayRestoring prints the command that turns a route back into its former edition. The command has a
-// line of its own, which is never wrapped, so that it can be pasted.
-func sayRestoring(a *cli.App, former, current *client.Route) {
-	var definition strings.Builder
-	encoder := json.NewEncoder(&definition)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(routeedit.Restoring(former, current)); err != nil {
-		a.Say("warning: failed to encode the former route: %v", err)
-		return
-	}
-
-	if routeedit.LostOffer(former, current) {
-		a.Say("warning: the route has lost an accepted offer, so that seller would refuse its runs")
-	}
-
-	a.Say("to restore the former route, run:")
-	fmt.Fprintf(a.Err, "printf %%s '%s' | %s %s --file -\n",
-		quotableJSON(strings.TrimSpace(definition.String())), a.QualifyCommands("agentos routes put"), cli.ShellQuote(former.ID))
-}
-
-// quotableJSON escapes the characters that would end a shell's single quotes, and those that a terminal
-// may not show as they are. The details of an offer are the seller's text.
-func quotableJSON(text string) string {
-	var out strings.Builder
-	for _, r := range text {
-		if r < unicode.MaxASCII && r != '\'' {
-			out.WriteRune(r)
-			continue
-		}
-
-		for _, unit := range utf16.AppendRune(nil, r) {
-			fmt.Fprintf(&out, `\u%04x`, unit)
-		}
-	}
-	return out.String()
 }

@@ -1,12 +1,14 @@
 package runs
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/routeedit"
@@ -15,19 +17,18 @@ import (
 
 // routeFlags are the flags of routes put and routes set.
 type routeFlags struct {
-	file, agent, tier, region, class string
-	redact, onLost, maxClass         string
-	onFailure, sticky                string
-	labels, capabilities, to         []string
-	weights                          []string
-	lostAfter, maxHold, slowAfter    time.Duration
-	requireReceipts                  bool
-	restoreValues, adoptTimeout      bool
+	agent, tier, region, class    string
+	redact, onLost, maxClass      string
+	onFailure, sticky             string
+	labels, capabilities, to      []string
+	weights                       []string
+	lostAfter, maxHold, slowAfter time.Duration
+	requireReceipts               bool
+	restoreValues, adoptTimeout   bool
 }
 
 func (f *routeFlags) add(a *cli.App, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	cli.DefinitionFlags(cmd, &f.file, "JSON or YAML file")
 	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORG, ORG/NODE, node:NODE or local, with =WEIGHT; may be repeated")
 	a.CompleteTargets(cmd, "to")
 	flags.StringVar(&f.agent, "agent", "", `match runs of this agent; "" means every agent`)
@@ -60,6 +61,12 @@ func (f *routeFlags) add(a *cli.App, cmd *cobra.Command) {
 
 // check refuses the values and combinations that no route can have.
 func (f *routeFlags) check(cmd *cobra.Command) error {
+	given := false
+	cmd.LocalNonPersistentFlags().VisitAll(func(flag *pflag.Flag) { given = given || flag.Changed })
+	if !given {
+		return cli.UsageError("%s requires --to or another setting", cmd.CommandPath())
+	}
+
 	if err := cli.RequireAgentIDs("--agent", f.agent); err != nil {
 		return cli.WithHint(err, "name the agent by its id, and its organisation with --to")
 	}
@@ -77,6 +84,10 @@ func (f *routeFlags) check(cmd *cobra.Command) error {
 
 // change returns the change that the given flags describe.
 func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err error) {
+	if err := f.check(cmd); err != nil {
+		return nil, err
+	}
+
 	change = &routeedit.Change{
 		AgentID:           ifGiven(cmd, "agent", f.agent),
 		ModelTier:         ifGiven(cmd, "tier", f.tier),
@@ -84,9 +95,9 @@ func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err e
 		Class:             ifGiven(cmd, "class", f.class),
 		ClearLabels:       slices.Contains(f.labels, ""),
 		ClearCapabilities: slices.Contains(f.capabilities, ""),
-		Capabilities:      withoutEmpty(f.capabilities),
+		Capabilities:      cli.WithoutEmpty(f.capabilities),
 		Ruleset:           ifGiven(cmd, "ruleset", f.redact),
-		MaxClass:          ifGiven(cmd, "max-class", f.maxClass),
+		MaxClass:          ifGiven(cmd, "max-class", cmp.Or(f.maxClass, "restricted")),
 		RequireReceipts:   ifGiven(cmd, "require-receipts", f.requireReceipts),
 		RestoreValues:     ifGiven(cmd, "restore-values", f.restoreValues),
 		AdoptTimeout:      ifGiven(cmd, "adopt-timeout", f.adoptTimeout),
@@ -94,8 +105,8 @@ func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err e
 		MaxHoldMS:         ifGiven(cmd, "max-hold", f.maxHold.Milliseconds()),
 		SlowAfterMS:       ifGiven(cmd, "slow-after", f.slowAfter.Milliseconds()),
 		OnLost:            ifGiven(cmd, "on-lost", f.onLost),
-		OnFailure:         ifGiven(cmd, "on-failure", f.onFailure),
-		Sticky:            ifGiven(cmd, "sticky", f.sticky),
+		OnFailure:         ifGiven(cmd, "on-failure", cmp.Or(f.onFailure, "none")),
+		Sticky:            ifGiven(cmd, "sticky", cmp.Or(f.sticky, "principal")),
 	}
 
 	sends, withholds, err := cli.Switch(cmd, "client-tools")
@@ -106,7 +117,7 @@ func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err e
 		change.NoClientTools = &withholds
 	}
 
-	if change.Labels, err = labelFlags(withoutEmpty(f.labels)); err != nil {
+	if change.Labels, err = labelFlags(cli.WithoutEmpty(f.labels)); err != nil {
 		return nil, err
 	}
 	if change.Targets, err = targetFlags("--to", f.to); err != nil {
@@ -130,10 +141,6 @@ func ifGiven[T any](cmd *cobra.Command, flag string, value T) *T {
 		return nil
 	}
 	return &value
-}
-
-func withoutEmpty(values []string) []string {
-	return slices.DeleteFunc(slices.Clone(values), func(value string) bool { return value == "" })
 }
 
 // targetFlags parses targets: ORG, ORG/NODE, node:NODE or local, each with an optional =WEIGHT.

@@ -1,7 +1,12 @@
 package runs
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,26 +17,17 @@ import (
 )
 
 func routesPutCommand(a *cli.App) *cobra.Command {
-	var f routeFlags
-	cmd := &cobra.Command{
-		Use:   "put ROUTE (--to TARGET | --file FILE)",
-		Short: "Create or replace a route",
-		Long: `Create or replace a route, from flags or from a JSON or YAML file with its fields (match, targets,
-lost_after_ms, …). They stand at the top level or under "route", as "routes get --output json" prints them.
-To change an existing route, use "routes set", which keeps everything that you don't name.
+	cmd := routeEditCommand(a, true, &cobra.Command{
+		Use:   "put ROUTE [--to TARGET | --file FILE]",
+		Short: "Create or change a route",
+		Long: `Create a route, or change it as "routes set" does. --file replaces it with the fields in a JSON or YAML file (match,
+targets, lost_after_ms, …). They stand at the top level or under "route", as "routes get --output json" prints them.
 
 --to names a target and may be repeated: an organisation, "ORG/NODE", "node:NODE" or "local". Append "=WEIGHT" to set
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
 A new route to a peer needs a match, such as --agent. The peer gets runs up to the class internal, redacted by
 pol_default and without the client's tools, and the values are restored in its answers.
-
-With --to, an existing route loses its match, --max-hold, --lost-after and --on-lost unless you repeat them. It keeps
-its other settings, and an offer that it has accepted from a target for the same agent. If a put has widened the match
-or removed a protection, it prints the command that restores the former route.
-
-Without --to, --file and the flags that match runs, put works like "routes set", but --weight can add only local,
-and --ruleset must not be empty.
 
 ` + cli.RedactionHelp + `
 
@@ -43,212 +39,193 @@ next target. --on-lost replace does that for a run whose peer is lost. A replace
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
   agentos routes put rte_canary --agent agt_triage --to local=95 --to globex=5
   agentos routes put rte_eu --file route.yaml`,
-		Args: cli.ExactArgs(1, "one route id"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := routeOf(a, cmd, &f)
-			if err != nil {
-				return err
-			}
-			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
-				former, put, err := putRoute(cmd, c, args[0], &v, &f)
-				if err != nil {
-					return err
-				}
-				if former != nil && routeedit.Weakened(former, put) {
-					defer sayRestoring(a, former, put)
-				}
+	})
 
-				if err := a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) }); err != nil {
-					return err
-				}
-				a.WarnOfApply(put.ID, put.ManagedBy)
-				return nil
-			})
+	definitions := cli.Resource[client.RouteDefinition]{
+		Noun: "route", Argument: "one route id", WriteRole: cli.RoleTenantAdmin,
+		Printer: func(_ context.Context, c *cli.Conn, v *client.RouteDefinition) error {
+			a.WarnOfApply(v.ID, v.ManagedBy)
+			return a.PrintResponse(c, func(t *cli.Table) { routeRows(t, &v.Route) })
 		},
 	}
+	clear := func(v *client.RouteDefinition) { v.ID, v.TenantID, v.ManagedBy = "", "", "" }
+	return definitions.PutOrFlags(a, cmd, clear, putRouteDefinition)
+}
+
+func putRouteDefinition(
+	c *client.Client, ctx context.Context, routeID string, v client.RouteDefinition,
+) (*client.RouteDefinition, error) {
+	stored, err := c.PutRoute(ctx, routeID, *v.AsRoute())
+	if err != nil {
+		return nil, err
+	}
+	return new(stored.Definition()), nil
+}
+
+func routesSetCommand(a *cli.App) *cobra.Command {
+	return routeEditCommand(a, false, &cobra.Command{
+		Use:   "set ROUTE",
+		Short: "Change an existing route, and print the difference",
+		Long: `Change an existing route, and print what has changed.
+
+--to replaces the list of targets. It takes ORG, ORG/NODE, node:NODE or local, with an optional =WEIGHT. A target that
+stays keeps its accepted offer, ruleset and class limit, and its weight unless you give one. --weight changes one
+target's weight, or adds a known peer or local. A target of weight 0 is only a fallback.
+
+A new peer gets the ruleset of the others, or else pol_default, and the class limit internal, or their stricter one. If
+they have different rulesets, the command changes nothing and names the flag that you must add.
+
+--ruleset and --max-class apply to every target, also to one with a setting of its own. --label and --capability add to
+the match. The agent of a route with accepted offers can't be changed. --on-failure none also ends --slow-after.`,
+		Example: `  agentos routes set rte_summaries --to globex --to local=0
+  agentos routes set rte_summaries --max-class confidential --client-tools
+  agentos routes set rte_canary --weight local=50 --weight globex=50
+  agentos routes set rte_globex_agt_summarizer --on-failure replace --lost-after 30s --on-lost replace`,
+	})
+}
+
+// routeEditCommand completes "routes put" or "routes set". The former creates a missing route and prints
+// the whole route, and the latter prints the difference.
+func routeEditCommand(a *cli.App, creates bool, cmd *cobra.Command) *cobra.Command {
+	var f routeFlags
+	var change *routeedit.Change
 	f.add(a, cmd)
-	return cmd
-}
 
-// routeOf returns the route that the flags or the file describe. It is empty if the flags only edit one.
-func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error) {
-	var v client.Route
-	if f.file != "" {
-		for _, name := range []string{
-			"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class",
-			"require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout", "weight", "on-failure",
-			"slow-after", "sticky", "client-tools",
-		} {
-			if cmd.Flags().Changed(name) {
-				return v, cli.UsageError("%s: --file can't be used with --%s; set the value in the file",
-					cmd.CommandPath(), name)
-			}
-		}
-
-		var definition client.RouteDefinition
-		err := a.ReadDefinition(cmd, f.file, "route", &definition)
-		v = *definition.AsRoute()
-		v.ID, v.TenantID, v.ManagedBy = "", "", "" // given by the argument, the key and apply
-		return v, err
-	}
-	matching := []string{"agent", "label", "tier", "region", "class", "capability"}
-	changed := cmd.Flags().Changed
-	partial := []string{
-		"lost-after", "on-lost", "max-class", "require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout",
-		"weight", "on-failure", "slow-after", "sticky", "ruleset", "client-tools",
-	}
-	edits := slices.ContainsFunc(partial, changed) && !slices.ContainsFunc(matching, changed)
-	endsRedaction := changed("ruleset") && f.redact == "" // as in a script whose variable is unset
-	edits = edits && !endsRedaction
-	if len(f.to) == 0 && !edits {
-		return v, cli.WithHint(cli.UsageError("%s requires --to or --file", cmd.CommandPath()),
-			"to change a part of an existing route: "+asSetCommand(cmd))
-	}
-	if err := f.check(cmd); err != nil {
-		return v, err
-	}
-	if len(f.to) == 0 {
-		return v, nil
-	}
-
-	labels, err := labelFlags(f.labels)
-	if err != nil {
-		return v, err
-	}
-	sends, withholds, err := cli.Switch(cmd, "client-tools")
-	if err != nil {
-		return v, err
-	}
-
-	v.Explicit = client.RouteFields{
-		Redact: changed("ruleset"), NoClientTools: sends, AdoptTimeout: changed("adopt-timeout"), RestoreValues: changed("restore-values"),
-	}
-	v.Match = client.RouteMatch{
-		AgentID: f.agent, Labels: labels, ModelTier: f.tier, Region: f.region, DataClassification: f.class, RequiredCapabilities: f.capabilities,
-	}
-	v.LostAfterMS = f.lostAfter.Milliseconds()
-	v.MaxHoldMS = f.maxHold.Milliseconds()
-	v.NoClientTools = withholds
-	v.RestoreValues = f.restoreValues
-	v.AdoptTimeout = f.adoptTimeout
-	v.Redact, v.OnLost, v.RequireReceipts = f.redact, f.onLost, f.requireReceipts
-	v.OnFailure = f.onFailure
-	v.Sticky = f.sticky
-	if changed("slow-after") {
-		v.SlowAfterMS = new(f.slowAfter.Milliseconds())
-	}
-
-	v.Targets, err = targetFlags("--to", f.to)
-	f.limit(v.Targets)
-	return v, err
-}
-
-// limit applies --max-class to the targets that may be in another cluster.
-func (f *routeFlags) limit(targets []client.RouteTarget) {
-	for i := range targets {
-		if f.maxClass != "" && !targets[i].Local {
-			targets[i].MaxDataClassification = f.maxClass
-		}
-	}
-}
-
-// putRoute stores v, or edits the stored route if the flags name no targets; v then is the result.
-// former is nil if the route is new.
-func putRoute(
-	cmd *cobra.Command, c *cli.Conn, routeID string, v *client.Route, f *routeFlags,
-) (former, put *client.Route, err error) {
-	former, err = c.GetRoute(cmd.Context(), routeID)
-	isNew := fault.Is(err, fault.NotFound) && len(f.to) > 0
-
-	switch {
-	case f.file != "": // a file also replaces a route that can't be read
-		put, err = c.PutRoute(cmd.Context(), routeID, *v)
-	case isNew:
-		if err = requireMatch(cmd, c, v); err == nil {
-			put, err = c.PutRoute(cmd.Context(), routeID, *v)
-		}
-	case err != nil:
-	case len(f.to) > 0:
-		put, err = replaceRoute(cmd, c, *v, former)
-	default:
-		put, err = putPart(cmd, c, v, former, f)
-	}
-	return former, put, err
-}
-
-// requireMatch refuses a new route that would send the runs of all agents to a peer, unless --agent ""
-// asks for that.
-func requireMatch(cmd *cobra.Command, c *cli.Conn, v *client.Route) error {
-	m := &v.Match
-	restricts := len(m.Labels) > 0 || m.ModelTier != "" || m.Region != "" || m.DataClassification != ""
-	if restricts || cmd.Flags().Changed("agent") || !leavesCluster(v) {
-		return nil
-	}
-
-	nodes, err := knownNodes(cmd.Context(), c, &routeedit.Change{Targets: v.Targets})
-	if err != nil {
+	cmd.Args = cli.ExactArgs(1, "one route id")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
+		change, err = f.change(cmd)
 		return err
 	}
 
+	cmd.RunE = a.Connected(cli.RoleTenantAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+		former, put, err := editRoute(cmd.Context(), c, args[0], change, creates)
+		if err != nil {
+			return err
+		}
+
+		defer a.WarnOfApply(put.ID, put.ManagedBy)
+		if creates {
+			return a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
+		}
+		return a.PrintResponse(c, func(t *cli.Table) { changeRows(t, former, put) })
+	})
+	return cli.Editing(cmd)
+}
+
+// editRoute applies a change, and returns the route before and after it. former is empty for a new route.
+func editRoute(
+	ctx context.Context, c *cli.Conn, routeID string, change *routeedit.Change, creates bool,
+) (former, put *client.Route, err error) {
+	nodes, err := knownNodes(ctx, c, change)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	var missing error
+	read := func() (*client.Route, error) {
+		former, missing = c.GetRoute(ctx, routeID)
+		return former, missing
+	}
+
+	put, err = cli.Edit(c, read, func(conditional *client.Client, stored *client.Route) (*client.Route, error) {
+		isNew := stored == nil
+		switch {
+		case isNew && !creates:
+			return nil, missing
+		case isNew && len(change.Targets) == 0:
+			return nil, cli.WithHint(missing, "a new route requires --to or --file")
+		}
+
+		former = cmp.Or(stored, new(client.Route))
+		edited, err := applyChange(change, former, nodes)
+		switch {
+		case err != nil:
+			return nil, err
+		case isNew && change.AgentID == nil && sendsEverything(edited, nodes):
+			return nil, cli.UsageError(`a new route to a peer requires --agent or another match; --agent "" routes every agent`)
+		case reflect.DeepEqual(edited, stored):
+			return stored, nil
+		}
+		return conditional.PutRoute(ctx, routeID, change.Request(edited))
+	})
+	return former, put, err
+}
+
+// sendsEverything reports whether a route without an agent would send all runs to a peer.
+func sendsEverything(route *client.Route, nodes []client.KnownPeer) bool {
+	m := &route.Match
+	restricts := len(m.Labels) > 0 || m.ModelTier != "" || m.Region != "" || m.DataClassification != ""
+
 	isPeer := func(target client.RouteTarget) bool { return !routeedit.StaysInOrganization(target, nodes) }
-	if slices.ContainsFunc(v.Targets, isPeer) {
-		return cli.UsageError(`a new route to a peer requires --agent or another match; --agent "" routes every agent`)
-	}
-	return nil
+	return !restricts && slices.ContainsFunc(route.Targets, isPeer)
 }
 
-// putPart edits a stored route as "routes set" does, and leaves what it has asked for in asked. It adds
-// no peer, because an old script must not bring back one that was removed.
-func putPart(cmd *cobra.Command, c *cli.Conn, asked, stored *client.Route, f *routeFlags) (*client.Route, error) {
-	change, err := f.change(cmd)
-	if err != nil {
-		return nil, err
+// knownNodes lists the members and the peers, also those that have never responded, if a change concerns
+// targets. A key that may not list them knows none.
+func knownNodes(ctx context.Context, c *cli.Conn, change *routeedit.Change) (nodes []client.KnownPeer, err error) {
+	if len(change.Targets) == 0 && len(change.Weights) == 0 {
+		return nil, nil
 	}
 
+	var unreachable []client.AwayPeer
+	for page, err := range c.Peers().Pages(ctx) {
+		if fault.Is(err, fault.Forbidden) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		if err := page.Beside("unreachable", &unreachable); err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, page.Items...)
+	}
+
+	for _, away := range unreachable {
+		var node client.KnownPeer
+		node.Organization = away.Organization
+		node.StackID = away.StackID
+		nodes = append(nodes, node)
+	}
+	return nodes, nil
+}
+
+// isKnown reports whether a target is local, or leads to one of the nodes.
+func isKnown(target client.RouteTarget, nodes []client.KnownPeer) bool {
+	return target.Local || slices.ContainsFunc(nodes, func(node client.KnownPeer) bool {
+		sameOrganization := target.Organization == "" || target.Organization == node.Organization
+		sameNode := target.StackID == "" || target.StackID == node.StackID
+		return sameOrganization && sameNode && node.State != "revoked" && node.State != "seen"
+	})
+}
+
+// applyChange returns the changed route. Its errors name the flags that resolve them.
+func applyChange(change *routeedit.Change, stored *client.Route, nodes []client.KnownPeer) (*client.Route, error) {
 	for _, weighted := range change.Weights {
-		if !weighted.Local && routeedit.Index(stored.Targets, weighted) < 0 {
-			return nil, cli.WithHint(errNoTarget(stored, weighted, ""), "to add a peer: "+asSetCommand(cmd))
+		if routeedit.Index(stored.Targets, weighted) < 0 && !isKnown(weighted, nodes) {
+			return nil, cli.UsageError("invalid --weight: %s must be local, a known peer or one of the targets of %s: %s",
+				routeedit.Name(weighted), stored.ID, targets(stored.Targets))
 		}
 	}
 
-	edited, err := applyChange(change, stored, nil)
-	if err != nil {
-		return nil, err
+	edited, err := change.Apply(stored, nodes)
+	if errors.Is(err, routeedit.ErrAcceptedOffers) {
+		return nil, cli.WithHint(cli.UsageError("--agent can't be changed: %w", err),
+			"to buy another agent: agentos offers use ORGANISATION/AGENT")
 	}
 
-	*asked = *edited
-	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), stored.ID, change.Request(edited))
-}
-
-// replaceRoute puts v in the place of a stored route. What "offers use" has written into that is kept,
-// and the put then fails if somebody else changes the route in between.
-func replaceRoute(cmd *cobra.Command, c *cli.Conn, v client.Route, stored *client.Route) (*client.Route, error) {
-	if !cmd.Flags().Changed("require-receipts") {
-		v.RequireReceipts = stored.RequireReceipts
+	undecided, refused := errors.AsType[*routeedit.UndecidedError](err)
+	if !refused {
+		return edited, err
 	}
 
-	if !keepTerms(&v, stored) {
-		return c.PutRoute(cmd.Context(), stored.ID, v)
+	var flags []string
+	if undecided.Ruleset {
+		flags = append(flags, `--ruleset (such as pol_default, or "" for none)`)
 	}
-	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), stored.ID, v)
-}
-
-// keepTerms gives the targets of v the offers that stored has accepted from their organisations for the
-// same agent, and reports whether there were any.
-func keepTerms(v, stored *client.Route) (kept bool) {
-	if v.Match.AgentID != stored.Match.AgentID {
-		return false
+	if undecided.MaxClass {
+		flags = append(flags, "--max-class (such as internal, or restricted for no limit)")
 	}
-	for i := range v.Targets {
-		t := &v.Targets[i]
-		j := slices.IndexFunc(stored.Targets, func(s client.RouteTarget) bool {
-			return s.Terms != nil && s.Organization == t.Organization
-		})
-		if j >= 0 {
-			s := &stored.Targets[j]
-			t.Terms, t.Announced, t.Pinned, t.ToolID, kept = s.Terms, s.Announced, s.Pinned, s.ToolID, true
-			t.SellerTenantID = s.SellerTenantID
-		}
-	}
-	return kept
+	return nil, cli.UsageError("nothing was changed: %w; decide for all targets with %s", err, strings.Join(flags, " and "))
 }

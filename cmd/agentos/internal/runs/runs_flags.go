@@ -2,6 +2,7 @@ package runs
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -89,6 +90,14 @@ func labelFlags(pairs []string) (map[string]string, error) {
 		labels[key] = value
 	}
 	return labels, nil
+}
+
+// addLabels adds the parsed values of --label to stored labels. An empty value removes the stored ones.
+func addLabels(stored, parsed map[string]string, values []string) map[string]string {
+	if slices.Contains(values, "") {
+		return parsed
+	}
+	return cli.Merged(stored, parsed)
 }
 
 // optionalWait is the value of --max-wait. A wait of 0 differs from none, which selects the default.

@@ -43,12 +43,7 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 		},
 		listCmd,
 		all.Get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, with its next and its skipped runs", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
-		a.OrAsTenantAdmin(all.PutOrFlags(a, schedulesPutCommand(a, &all), func(v *client.Schedule) {
-			*v = client.Schedule{
-				RunRequest: v.RunRequest, Cron: v.Cron, Timezone: v.Timezone, Overlap: v.Overlap, CatchUpMS: v.CatchUpMS, Status: v.Status,
-				Event: v.Event,
-			}
-		}, putSchedule)),
+		a.OrAsTenantAdmin(all.PutOrFlags(a, schedulesPutCommand(a, &all), clearSchedule, putSchedule)),
 		a.OrAsTenantAdmin(all.Delete(a, &cobra.Command{
 			Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news",
 		}, (*client.Client).DeleteSchedule)),
@@ -62,11 +57,18 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 	)
 }
 
-// putSchedule puts a schedule from a file. A put resumes a schedule, so one that the file calls paused
-// is paused again.
+// clearSchedule removes the fields that the node sets.
+func clearSchedule(v *client.Schedule) {
+	*v = client.Schedule{
+		RunRequest: v.RunRequest, Cron: v.Cron, Timezone: v.Timezone, Overlap: v.Overlap, CatchUpMS: v.CatchUpMS, Status: v.Status,
+		Event: v.Event,
+	}
+}
+
+// putSchedule puts a schedule, and pauses it if v is paused and the put has left it active.
 func putSchedule(c *client.Client, ctx context.Context, id string, v client.Schedule) (*client.Schedule, error) {
 	stored, err := c.PutSchedule(ctx, id, v)
-	if err != nil || v.Status != "paused" {
+	if err != nil || v.Status != "paused" || stored.Status == "paused" {
 		return stored, err
 	}
 
@@ -84,68 +86,6 @@ func first(times []time.Time) any {
 		return nil
 	}
 	return times[0]
-}
-
-func schedulesPutCommand(a *cli.App, all *cli.Resource[client.Schedule]) *cobra.Command {
-	var v client.Schedule
-	var f runFlags
-	var event eventFlags
-	var catchUp time.Duration
-	cmd := &cobra.Command{
-		Use: "put SCHEDULE (--agent AGENT --text TEXT (--cron LINE | --verify SENDER) | --file FILE)", Short: "Create a schedule, or replace it",
-		Long: `Create a schedule, or replace the one with this id. The cron expression has five fields: minute, hour,
-day of the month, month and day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to
-you. A file has the fields that "schedules get --output yaml" prints.
-
-With --verify instead of --cron, the schedule is a trigger: each event that another system posts to its URL starts a run,
-whose input is the text followed by the event. Only an administrator can change a trigger.`,
-		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin\n" +
-			"  agentos schedules put sch_triage --agent agt_triage --text 'Triage this issue.' --verify github\n" +
-			"  agentos schedules put sch_news --file schedule.yaml",
-		PreRunE: func(cmd *cobra.Command, args []string) error { return event.check(a, cmd, args) },
-	}
-	flags := cmd.Flags()
-	flags.StringVar(&f.agent, "agent", "", "agent to run: AGENT or ORG/AGENT")
-	flags.StringVar(&f.text, "text", "", "input of each run; - reads standard input")
-	flags.StringArrayVar(&f.labels, "label", nil, "label of each run, KEY=VALUE; may be repeated")
-	flags.DurationVar(&f.timeout, "timeout", 0, "how long each run may take")
-	f.limits.add(flags)
-	event.add(flags)
-	flags.StringVar(&v.Cron, "cron", "", "cron expression: minute, hour, day of the month, month, day of the week")
-	flags.StringVar(&v.Timezone, "timezone", "", "time zone of the cron expression, such as Europe/Berlin; UTC when left out")
-	flags.StringVar(&v.Overlap, "overlap", "", "what to do while the last run has not ended: skip, enqueue, cancel or allow")
-	flags.DurationVar(&catchUp, "catch-up", time.Hour, "how late a run may be created after an outage")
-	return all.Change(a, cmd, func(c *client.Client, ctx context.Context, id string) (*client.Schedule, error) {
-		req, err := runRequest(a, f)
-		if err != nil {
-			return nil, err
-		}
-		if req.Input.Text, err = a.ReadText(f.text); err != nil {
-			return nil, err
-		}
-		if v.Event, err = event.read(a); err != nil {
-			return nil, err
-		}
-
-		agentID, err := cli.ResolveAgentID(ctx, c, f.agent)
-		if err != nil {
-			return nil, err
-		}
-		if agentID != f.agent {
-			a.Say("the schedule stores only the id %s, so its runs follow later changes of the routes", cli.Escape(agentID))
-		}
-
-		if v.RunRequest, err = json.Marshal(struct {
-			AgentID string `json:"agent_id"`
-			client.RunCreate
-		}{agentID, req}); err != nil {
-			return nil, err
-		}
-		if cmd.Flags().Changed("catch-up") {
-			v.CatchUpMS = new(catchUp.Milliseconds())
-		}
-		return c.PutSchedule(ctx, id, v)
-	})
 }
 
 func scheduleRows(t *cli.Table, v *client.Schedule) {

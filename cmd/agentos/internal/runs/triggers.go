@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"strings"
@@ -35,66 +36,62 @@ func (f *eventFlags) add(flags *pflag.FlagSet) {
 		"let a repeated event without a message ID start a new run if its run has failed; tools may be called again")
 }
 
-// check requires the flags of either a trigger or a schedule with a cron expression.
-func (f *eventFlags) check(a *cli.App, cmd *cobra.Command, args []string) error {
-	if f.event.Verify == "" {
-		for _, name := range []string{"signature-header", "secret-file", "when", "conversation", "max-per-hour", "retry-failed"} {
-			if cmd.Flags().Changed(name) {
-				return cli.UsageError("--%s requires --verify", name)
-			}
-		}
-		if err := cli.RequireFlags("agent", "text")(cmd, args); err != nil {
-			return err
-		}
+// eventSettings returns the flags that only a trigger takes.
+func eventSettings() []string {
+	return []string{"signature-header", "secret-file", "when", "conversation", "max-per-hour", "retry-failed"}
+}
 
-		if cmd.Flags().Lookup("cron").Value.String() == "" {
-			return cli.UsageError("%s requires --cron for a timed schedule, or --verify for a trigger", cmd.CommandPath())
-		}
-		return nil
-	}
-
-	for _, name := range []string{"cron", "timezone", "overlap", "catch-up"} {
-		if cmd.Flags().Changed(name) {
-			return cli.UsageError("--%s must not be used with --verify, because events start a trigger's runs", name)
-		}
-	}
-	if (f.event.Verify == "hmac") != (f.event.Header != "") {
-		return cli.UsageError("--verify hmac and --signature-header must be used together")
+// read checks the flags, and reads the files that they name.
+func (f *eventFlags) read(a *cli.App, cmd *cobra.Command) (err error) {
+	if f.event.Verify != "" {
+		a.NeedTenantAdmin()
 	}
 	if f.event.MaxPerHour < 1 {
 		return cli.UsageError("--max-per-hour must be at least 1")
 	}
 
-	a.NeedTenantAdmin()
-	return cli.RequireFlags("agent")(cmd, args)
-}
-
-// read returns the event that the flags describe, or nil.
-func (f *eventFlags) read(a *cli.App) (_ *client.ScheduleEvent, err error) {
-	if f.event.Verify == "" {
-		return nil, nil
-	}
-
 	if f.event.Secret, err = cli.ReadSecret(f.secretFile); err != nil {
-		return nil, err
+		return err
 	}
 	if f.secretFile != "" && f.event.Secret == "" {
-		return nil, cli.UsageError("--secret-file must not be an empty file")
+		return cli.UsageError("--secret-file must not be an empty file")
 	}
 	if f.when == "" {
-		return &f.event, nil
+		return nil
 	}
 
 	when := []byte(f.when)
 	if !strings.HasPrefix(strings.TrimSpace(f.when), "{") {
 		if when, err = a.ReadRequestFile(f.when); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := objectfile.Decode(when, "", &f.event.When); err != nil {
-		return nil, cli.UsageError("--when must be a JSON Schema: %w", err)
+		return cli.UsageError("--when must be a JSON Schema: %w", err)
 	}
-	return &f.event, nil
+	return nil
+}
+
+// apply returns a stored event, which may be nil, as the flags change it.
+func (f *eventFlags) apply(cmd *cobra.Command, stored *client.ScheduleEvent) (*client.ScheduleEvent, error) {
+	event := *cmp.Or(stored, new(client.ScheduleEvent))
+
+	cli.Set(cmd, "verify", &event.Verify, f.event.Verify)
+	if event.Verify != "hmac" {
+		event.Header = ""
+	}
+
+	cli.Set(cmd, "signature-header", &event.Header, f.event.Header)
+	cli.Set(cmd, "secret-file", &event.Secret, f.event.Secret)
+	cli.Set(cmd, "when", &event.When, f.event.When)
+	cli.Set(cmd, "conversation", &event.Conversation, f.event.Conversation)
+	cli.Set(cmd, "max-per-hour", &event.MaxPerHour, f.event.MaxPerHour)
+	cli.Set(cmd, "retry-failed", &event.RetryFailed, f.event.RetryFailed)
+
+	if (event.Verify == "hmac") != (event.Header != "") {
+		return nil, cli.UsageError("--verify hmac and --signature-header must be used together")
+	}
+	return &event, nil
 }
 
 func schedulesTriggerCommand(a *cli.App, argument string) *cobra.Command {

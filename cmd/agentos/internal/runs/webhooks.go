@@ -33,46 +33,58 @@ func webhooksCommand(a *cli.App) *cobra.Command {
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List webhooks", Example: "  agentos webhooks list"}),
 		hooks.Get(a, &cobra.Command{Use: "get WEBHOOK", Short: "Show one webhook", Example: "  agentos webhooks get whk_crm"}, (*client.Client).GetWebhook),
-		hooks.PutOrFlags(a, webhooksPutCommand(a, &hooks), func(v *client.Webhook) {
-			*v = client.Webhook{URL: v.URL, Events: v.Events, AgentIDs: v.AgentIDs, Labels: v.Labels}
-		}, (*client.Client).PutWebhook),
+		hooks.PutOrFlags(a, webhooksPutCommand(a, &hooks), clearWebhook, (*client.Client).PutWebhook),
 		hooks.Delete(a, &cobra.Command{Use: "delete WEBHOOK", Short: "Delete a webhook", Example: "  agentos webhooks delete whk_crm"}, (*client.Client).DeleteWebhook),
 		deliveriesCommand(a), redeliverCommand(a),
 	)
 }
 
 func webhooksPutCommand(a *cli.App, hooks *cli.Resource[client.Webhook]) *cobra.Command {
-	var w client.Webhook
-	var labels []string
+	var given client.Webhook
+	var events, labels []string
 	cmd := &cobra.Command{
-		Use: "put WEBHOOK (--url URL | --file FILE)", Short: "Create a webhook, or replace it",
-		Long: `Create a webhook, or replace the one with this id, which keeps its secret and is resumed if it was
-paused. A file has the fields that "webhooks get --output yaml" prints.
+		Use: "put WEBHOOK [--url URL | --file FILE]", Short: "Create or change a webhook",
+		Long: `Create or change a webhook. An existing one keeps its secret, and is resumed if it was paused. A file has the
+fields that "webhooks get --output yaml" prints, and replaces the definition.
 
 The signing secret is printed once, when the webhook is created. Requests are signed according to Standard Webhooks
 (standardwebhooks.com), which has libraries to verify them.`,
 		Example: `  agentos webhooks put whk_crm --url https://crm.example.com/hook
   agentos webhooks put whk_ops --url https://ops.example.com/hook --event failed --event waiting --agent agt_desk
   agentos webhooks put whk_crm --file webhook.yaml`,
-		PreRunE: cli.RequireFlags("url"),
+		PreRunE: func(*cobra.Command, []string) (err error) {
+			for _, kind := range events {
+				given.Events = append(given.Events, "agentos.run."+strings.TrimPrefix(kind, "agentos.run."))
+			}
+			given.Labels, err = labelFlags(cli.WithoutEmpty(labels))
+			return cmp.Or(cli.RequireAgentIDs("--agent", given.AgentIDs...), err)
+		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&w.URL, "url", "", "URL that receives the events")
-	flags.StringArrayVar(&w.Events, "event", nil, "send only these events: completed, failed, canceled or waiting; may be repeated")
-	flags.StringArrayVar(&w.AgentIDs, "agent", nil, "send only events of this agent's runs; may be repeated")
+	flags.StringVar(&given.URL, "url", "", "URL that receives the events; required for a new webhook")
+	flags.StringArrayVar(&events, "event", nil, "send only these events: completed, failed, canceled or waiting; may be repeated")
+	flags.StringArrayVar(&given.AgentIDs, "agent", nil, "send only events of this agent's runs; may be repeated")
 	flags.StringArrayVar(&labels, "label", nil, "send only events of runs with this label, KEY=VALUE; may be repeated")
-	return hooks.Change(a, cmd, func(c *client.Client, ctx context.Context, id string) (_ *client.Webhook, err error) {
-		if err := cli.RequireAgentIDs("--agent", w.AgentIDs...); err != nil {
-			return nil, err
-		}
-		if w.Labels, err = labelFlags(labels); err != nil {
-			return nil, err
-		}
-		for i, kind := range w.Events {
-			w.Events[i] = "agentos.run." + strings.TrimPrefix(kind, "agentos.run.")
+
+	put := func(c *client.Client, ctx context.Context, id string, stored *client.Webhook) (*client.Webhook, error) {
+		w := *cmp.Or(stored, new(client.Webhook))
+		clearWebhook(&w)
+
+		cli.Set(cmd, "url", &w.URL, given.URL)
+		cli.Set(cmd, "event", &w.Events, given.Events)
+		cli.Set(cmd, "agent", &w.AgentIDs, given.AgentIDs)
+		cli.Set(cmd, "label", &w.Labels, addLabels(w.Labels, given.Labels, labels))
+		if w.URL == "" {
+			return nil, cli.UsageError("%s requires --url", cmd.CommandPath())
 		}
 		return c.PutWebhook(ctx, id, w)
-	})
+	}
+	return hooks.Edit(a, cmd, (*client.Client).GetWebhook, put)
+}
+
+// clearWebhook removes the fields that the node sets.
+func clearWebhook(v *client.Webhook) {
+	*v = client.Webhook{URL: v.URL, Events: v.Events, AgentIDs: v.AgentIDs, Labels: v.Labels}
 }
 
 func webhookRows(t *cli.Table, v *client.Webhook) {

@@ -305,5 +305,5 @@ verified.`,
 			return c.PutAuditRetention(cmd.Context(), a.Tenant, client.AuditRetention{RetentionMS: ms})
 		})
 	}
-	return cmd
+	return cli.Editing(cmd)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/tenantimport"
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // Commands returns the top-level commands of this group.
@@ -151,34 +152,39 @@ func tenantsCreateCommand(a *cli.App) *cobra.Command {
 func tenantsUpdateCommand(a *cli.App) *cobra.Command {
 	var name, file string
 	var retention time.Duration
+	var confirmed bool
 	cmd := &cobra.Command{
 		Use: "update TENANT", Short: "Update a tenant",
 		Long:    `Change the tenant's fields that a flag or the file names, and keep the others.`,
 		Example: "  agentos tenants update tnt_mine --name 'New name'\n  agentos tenants update tnt_mine --run-retention 30d\n  echo '{\"quotas\":{\"runs\":{\"max_concurrent_runs\":20}}}' | agentos tenants update tnt_mine --file -",
 	}
 	var u client.TenantUpdate
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if file != "" || name == "" && !cmd.Flags().Changed(retentionName) {
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		if file != "" || !cli.Given(cmd, "name", retentionName) {
 			if err := a.ReadObject(cmd, file, "tenant_update", &u); err != nil {
 				return err
 			}
 		}
-		if name != "" {
+		if cli.Given(cmd, "name") {
 			u.Name = client.Some(name)
 		}
 		setRetention(cmd, retention, &u)
+
+		ms := cli.Member[int64](rawjson.MustMarshal(u), "run_retention_ms")
+		if ms > 0 && ms < aDay.Milliseconds() && !confirmed {
+			return cli.UsageError("a retention period of %v immediately and permanently deletes all older runs of %s; add "+
+				"--yes-really to confirm", time.Duration(ms)*time.Millisecond, cli.Escape(args[0]))
+		}
 		return nil
 	}
 	cmd.Flags().StringVar(&name, "name", "", "display name")
 	retentionFlag(cmd, &retention)
+	cmd.Flags().BoolVar(&confirmed, "yes-really", false, "confirm a retention period of less than a day")
 	cli.FileFlag(cmd, &file, "JSON or YAML file with the fields to change")
-	return tenantResource().Change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
-		t, err := c.UpdateTenant(ctx, tenantID, u)
-		if err == nil && cmd.Flags().Changed(retentionName) && t.RunRetentionMS != nil && retention < aDay {
-			a.Say("warning: runs of %s, including existing runs, are now deleted %v after they finish; --%s 0 keeps them forever",
-				cli.Escape(t.ID), retention, retentionName)
-		}
-		return t, err
+
+	// The node applies an update to the stored tenant in one step, so there is nothing to read.
+	return tenantResource().Change(a, cli.Editing(cmd), func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
+		return c.UpdateTenant(ctx, tenantID, u)
 	})
 }
 
@@ -186,9 +192,8 @@ func tenantsQuotasCommand(a *cli.App) *cobra.Command {
 	var file string
 	var wanted client.Quotas
 	cmd := &cobra.Command{
-		Use: "quotas TENANT", Short: "Show a tenant's quotas, or replace them",
-		Long: `Show a tenant's quotas, or replace all of them with those in --file. A quota that the file leaves out
-becomes unlimited. To change single quotas, use "agentos tenants update".`,
+		Use: "quotas TENANT", Short: "Show or change a tenant's quotas",
+		Long: `Show a tenant's quotas, or change those that --file names. null lifts a quota.`,
 		Example: `  agentos tenants quotas tnt_demo --output json > quotas.json
   agentos tenants quotas tnt_demo --file quotas.json`,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {

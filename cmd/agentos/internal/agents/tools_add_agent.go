@@ -1,0 +1,132 @@
+package agents
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// agentToolFlags are the flags with which "tools add" makes a tool of an agent.
+type agentToolFlags struct {
+	config tool.AgentConfig
+	name   cli.AgentName // as given with --agent
+	schema string
+}
+
+func (f *agentToolFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, local or reached by a route; may be ORG/AGENT")
+	flags.StringVar(&f.config.Organization, "organization", "",
+		"with --agent: the only organisation that may execute it")
+	flags.BoolVar(&f.config.History, "history", false, "with --agent: each call sees the earlier calls of the same run")
+	cli.SwitchFlags(cmd, "files", "with --agent: pass on the files of the calling run, also to another organisation",
+		"with --agent: don't pass on the files of the calling run")
+	flags.StringVar(&f.schema, "output-schema", "", "with --agent: file with the JSON Schema that its answers must match")
+}
+
+// read treats --agent ORG/AGENT like --agent AGENT --organization ORG, and reads the schema.
+func (f *agentToolFlags) read(a *cli.App, cmd *cobra.Command) (err error) {
+	if f.name, err = cli.ParseAgentName(f.config.AgentID); err != nil {
+		return err
+	}
+
+	if named := f.name.Organization; named != "" {
+		if other := f.config.Organization; other != "" && other != named {
+			return cli.UsageError("invalid --organization %q: must be the organisation in --agent", other)
+		}
+		if err := cmd.Flags().Set("organization", named); err != nil {
+			return err
+		}
+	}
+
+	if f.schema == "" {
+		return nil
+	}
+	if f.config.OutputSchema, err = a.ReadRequestFile(f.schema); err != nil {
+		return err
+	}
+	if !json.Valid(f.config.OutputSchema) {
+		return cli.UsageError("%s is not valid JSON", f.schema)
+	}
+	return nil
+}
+
+// apply changes the config of an agent tool. Unless a flag asks for it, files don't begin to leave this organisation.
+func (f *agentToolFlags) apply(cmd *cobra.Command, c *cli.Conn, v *client.Tool) error {
+	former := agentConfigOf(v)
+
+	cli.SetMember(cmd, "agent", &v.Config, "agent_id", f.name.ID)
+	cli.SetMember(cmd, "organization", &v.Config, "organization", f.config.Organization)
+	cli.SetMember(cmd, "history", &v.Config, "history", f.config.History)
+	cli.SetMember(cmd, "output-schema", &v.Config, "output_schema", f.config.OutputSchema)
+
+	config := agentConfigOf(v)
+	sameCallee := config.AgentID == former.AgentID && config.Organization == former.Organization
+	withheld := former.AgentID != "" && !former.Files
+
+	sends, withholds, err := cli.Switch(cmd, "files")
+	switch {
+	case err != nil:
+		return err
+	case sends || withholds:
+	case sameCallee || withheld:
+		return nil
+	default:
+		sends, err = staysInOrganization(cmd.Context(), c, &config)
+	}
+	if err != nil && !fault.Is(err, fault.Forbidden) { // a key that may not find out gets the safe setting
+		return err
+	}
+
+	v.Config = cli.WithMember(v.Config, "files", nil)
+	if sends {
+		v.Config = cli.WithMember(v.Config, "files", json.RawMessage("true"))
+	}
+	return nil
+}
+
+func agentConfigOf(v *client.Tool) tool.AgentConfig {
+	return tool.AgentConfigOf(&agent.Tool{Kind: v.Kind, Config: v.Config})
+}
+
+// staysInOrganization reports whether only this organisation executes the calls of an agent tool.
+func staysInOrganization(ctx context.Context, c *cli.Conn, config *tool.AgentConfig) (bool, error) {
+	me, err := c.WhoAmI(ctx)
+	if err != nil {
+		return false, err
+	}
+	if config.Organization != "" {
+		return config.Organization == me.Organization, nil
+	}
+
+	_, err = c.GetAgent(ctx, config.AgentID)
+	if fault.Is(err, fault.NotFound) { // it may be a peer's, whose route is still to come
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+
+	for route, err := range c.Routes().All(ctx) {
+		if err != nil {
+			return false, err
+		}
+		if agentID := route.Match.AgentID; agentID != "" && agentID != config.AgentID {
+			continue
+		}
+
+		for _, target := range route.Targets {
+			if !target.Local && target.Organization != me.Organization {
+				return false, nil
+			}
+		}
+	}
+	return true, nil
+}
