@@ -214,7 +214,7 @@ fmt:
 generate:
 	$(GO) test -count=1 ./cmd/agentos ./node -run documented -update
 	$(GO) test -count=1 ./docs -update
-	$(GO) test -count=1 ./tests/conformance -run Traceability -update
+	$(GO) test -count=1 ./tests/conformance -run 'Traceability|OperationTable' -update
 
 # Renews the list of models and prices from the public lists that model/known/reduce/requirements.txt pins.
 LISTS = bin/lists

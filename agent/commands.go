@@ -70,7 +70,8 @@ func Define(reg *storage.Registry) *Commands {
 		Redact(t)
 		return t
 	}))
-	tenancy.Derived.Declare(reg, "tenant/{tenant}/tool-names/{name}", followedKey("{tenant}", "{agent}"))
+	tenancy.Derived.Declare(reg, "tenant/{tenant}/tool-names/{name}", followedKey("{tenant}", "{agent}"),
+		keptPeriodKey("{tenant}", "{agent}"))
 	return c
 }
 
@@ -103,16 +104,36 @@ func (c *Commands) PutAgent(tx storage.Tx, by tenancy.By, a *Agent) error {
 	if err := a.fitMemoryOwner(tx); err != nil {
 		return err
 	}
+	if err := c.inheritPeriod(tx, by.TenantID, a); err != nil {
+		return err
+	}
+
 	_, err := c.store(tx, by, a, nil)
 	return err
 }
 
+// inheritPeriod gives an agent without a retention period the period that its id has.
+func (c *Commands) inheritPeriod(r storage.Reader, tenantID string, a *Agent) (err error) {
+	if a.RunRetentionMS == nil {
+		a.RunRetentionMS, err = c.ownPeriod(r, tenantID, a.ID)
+	}
+	return err
+}
+
 // RunRetention returns how long ended runs are kept, in milliseconds, of those agents of the tenant that have a period of their own.
-// It includes the bought agents whose period the tenant follows.
+// It includes deleted agents, and the bought agents whose period the tenant follows.
 func (c *Commands) RunRetention(r storage.Reader, tenantID string) (map[string]int64, error) {
 	periods, err := c.followedPeriods(r, tenantID)
 	if err != nil {
 		return nil, err
+	}
+
+	deleted, err := KeptPeriods(r, tenantID)
+	if err != nil {
+		return nil, err
+	}
+	for _, kept := range deleted {
+		periods[kept.AgentID] = kept.RunRetentionMS
 	}
 
 	var damaged error
@@ -144,6 +165,9 @@ func (c *Commands) evalPutAgent(tx storage.Tx, p putAgent) (put[Agent], error) {
 		if there, err := c.agents.Get(tx, p.By.TenantID, p.Agent.ID); err == nil {
 			return put[Agent]{Value: *there}, nil
 		} else if !fault.Is(err, fault.NotFound) {
+			return put[Agent]{}, err
+		}
+		if err := c.inheritPeriod(tx, p.By.TenantID, &p.Agent); err != nil {
 			return put[Agent]{}, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -19,13 +20,17 @@ import (
 // have it sent to another server, or with other requests. It gives by a precondition, so that the put
 // can't bring back a secret that is replaced meanwhile.
 func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) error {
+	if !bytes.Contains(t.Config, []byte(maskJSON)) {
+		return nil
+	}
+
 	found, _, err := c.GetTool(ctx, storage.Read{Consistency: storage.Linearizable}, by.Auth.TenantID, t.ID)
 	if fault.Is(err, fault.NotFound) {
 		return nil // the put refuses placeholders
 	} else if err != nil {
 		return err
 	}
-	if err := CheckOpen(found); err != nil && bytes.Contains(t.Config, []byte(maskJSON)) {
+	if err := CheckOpen(found); err != nil {
 		return err
 	}
 
@@ -39,10 +44,10 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 		c.unseal(&before)
 	}
 	stored, config, kept := membersOf(before.Config), maps.Clone(sent), ""
-	for _, name := range secretMembers() {
-		if sent[name] != nil && equalJSON(sent[name], shown[name]) && !equalJSON(shown[name], stored[name]) {
+	for _, name := range slices.Sorted(maps.Keys(sent)) {
+		if isSecretMember(t.Kind, name) && equalJSON(sent[name], shown[name]) && !equalJSON(shown[name], stored[name]) {
 			if name == "oauth" && found.usesOAuthMember() && bytes.Equal(before.Config, found.Config) {
-				return fault.Invalid("config.oauth",
+				return fault.Invalid("tool.config.oauth",
 					"The secret in config.oauth must be entered again, because this node can't decrypt it.")
 			}
 			config[name], kept = stored[name], name
@@ -65,7 +70,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 		delete(shown, harmless)
 	}
 	if t.Kind != before.Kind || !maps.EqualFunc(sent, shown, equalJSON) {
-		return fault.Invalid("config."+kept,
+		return fault.Invalid("tool.config."+kept,
 			"config.%s must be entered again, because the tool's URL or other connection settings have changed.", kept)
 	}
 	by.Editions = cmp.Or(by.Editions, tenancy.Edition(found.UpdatedAt))

@@ -54,14 +54,12 @@ func (c *Commands) followedRetention(r storage.Reader, customerID, agentID strin
 		return nil, err
 	}
 
-	ms := seller.RunRetentionMS
-	sold, err := c.Agent(r, seller.ID, agentID)
-	if err == nil {
-		ms = cmp.Or(sold.RunRetentionMS, ms)
-	} else if !fault.Is(err, fault.NotFound) {
+	sold, err := c.ownPeriod(r, seller.ID, agentID)
+	if err != nil {
 		return nil, err
 	}
 
+	ms := cmp.Or(sold, seller.RunRetentionMS)
 	if !tenancy.ShorterRetention(ms, customer.RunRetentionMS) {
 		return nil, nil
 	}
@@ -112,11 +110,8 @@ func (c *Commands) RunRetentionOf(r storage.Reader, t *tenancy.Tenant, agentID s
 		return 0, err
 	}
 
-	var own *int64
-	a, err := c.agents.Get(r, t.ID, agentID)
-	if err == nil {
-		own = a.RunRetentionMS
-	} else if !fault.Is(err, fault.NotFound) {
+	own, err := c.ownPeriod(r, t.ID, agentID)
+	if err != nil {
 		return 0, err
 	}
 	return *cmp.Or(own, followed, t.RunRetentionMS, new(int64)), nil

@@ -33,6 +33,12 @@ func (c *Commands) store(tx storage.Tx, by tenancy.By, a *Agent, details map[str
 	switch {
 	case fault.Is(err, fault.NotFound):
 		a.Revision = 1
+		if retention, err = c.ownPeriod(tx, by.TenantID, a.ID); err != nil {
+			return false, err
+		}
+		if retention != nil {
+			DropKeptPeriod(tx, by.TenantID, a.ID)
+		}
 	case err != nil:
 		return false, err
 	default:
@@ -81,11 +87,18 @@ func differ(a, b *Agent) (bool, error) {
 	return texts[0] != texts[1], nil
 }
 
-// forget deletes an agent and its revisions.
+// forget deletes an agent and its revisions. Its runs keep their retention period.
 func (c *Commands) forget(tx storage.Tx, r remove) (none struct{}, err error) {
+	a, unreadable := c.agents.Get(tx, r.By.TenantID, r.ID) // a damaged record can be deleted too
 	if err := c.agents.Delete(tx, r.By, r.ID); err != nil {
 		return none, err
 	}
+	if unreadable == nil {
+		if err := c.keepPeriod(tx, a); err != nil {
+			return none, err
+		}
+	}
+
 	for _, deleted := range storage.Declared[OnDelete](c.reg) {
 		if err := deleted(tx, r.By, r.ID); err != nil {
 			return none, err

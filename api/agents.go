@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -18,12 +19,9 @@ import (
 
 func agents(c *call) resource[agent.Agent, agent.Agent] {
 	return resource[agent.Agent, agent.Agent]{
-		noun: "agent", plural: "agents", param: "agent_id", approvals: true,
+		noun: "agent", plural: "agents", param: "agent_id",
 		get: c.s.o.Catalog.GetAgent, list: c.s.o.Catalog.ListAgents,
-		put: func(ctx context.Context, by tenancy.Actor, a agent.Agent) (*agent.Agent, bool, uint64, error) {
-			c.bodyWarnings = append(c.bodyWarnings, c.agentRetentionWarnings(&a)...) // retention may delete the runs at once
-			return c.s.o.Catalog.PutAgent(ctx, by, a)
-		},
+		put: c.s.o.Catalog.PutAgent, kept: c.keptOfAgent,
 		delete: func(ctx context.Context, by tenancy.Actor, agentID string) (uint64, error) {
 			index, err := c.s.o.Catalog.DeleteAgent(ctx, by, agentID)
 			return index, c.hostedBy(agentID, err)
@@ -31,14 +29,26 @@ func agents(c *call) resource[agent.Agent, agent.Agent] {
 		updated: func(v *agent.Agent) time.Time { return v.UpdatedAt },
 		owner:   func(a *agent.Agent) (id, tenantID *string) { return &a.ID, &a.TenantID },
 		check: func(a *agent.Agent) error {
-			if len(a.RunDefaults) == 0 {
-				return nil
-			}
-			return c.part("agent.run_defaults", a.RunDefaults, new(agent.RunDefaults))
+			return c.storedPart("agent.run_defaults", a.RunDefaults, new(agent.RunDefaults), func() json.RawMessage {
+				stored, _ := storedOrNil(c, a.ID, c.s.o.Catalog.GetAgent)
+				return cmp.Or(stored, new(agent.Agent)).RunDefaults
+			})
 		},
 		warnings: c.agentWarnings, warnsOnGet: true, consequences: c.agentImpact, plan: c.agentPlanner(),
-		notices: c.agentRetentionWarnings,
 	}
+}
+
+// keptOfAgent returns the retention period of an agent, which outlasts even the agent's deletion.
+func (c *call) keptOfAgent(agentID string, stored *agent.Agent) (_ any, err error) {
+	var kept struct {
+		RunRetentionMS *int64 `json:"run_retention_ms,omitempty"`
+	}
+	if stored != nil {
+		kept.RunRetentionMS = stored.RunRetentionMS
+	} else {
+		kept.RunRetentionMS, err = c.s.o.Catalog.OwnPeriod(c.ctx(), latest(), c.auth.TenantID, agentID)
+	}
+	return kept, err
 }
 
 // agentWarnings returns what an agent names that doesn't exist or that its tenant may not use. These are no errors: an agent may be
@@ -154,6 +164,5 @@ func (c *call) revertAgent() error {
 	}
 
 	found := append(c.agentWarnings(a), c.agentImpact(before, a)...)
-	found = append(found, c.agentRetentionWarnings(a)...)
 	return c.result(index, nil, http.StatusOK, append([]member{{"agent", a}}, warnings(found)...)...)
 }

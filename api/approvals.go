@@ -4,44 +4,15 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 )
-
-// keepUnknown adds to c.unknown the members of raw that v has no field for, if the handler has asked
-// for them. path locates raw in the body, and is "" for the body itself.
-func (c *call) keepUnknown(path string, raw []byte, v any) {
-	if !c.keepsUnknown {
-		return
-	}
-	if path != "" {
-		path += "."
-	}
-	// Invalid JSON is reported by whoever decodes it.
-	_ = strictjson.VisitIgnored(raw, v, func(name string, value []byte) {
-		if path != "" || !slices.Contains(derived, name) {
-			c.unknown = append(c.unknown, approval.Member{Path: path + name, Value: value})
-		}
-	})
-}
-
-// checkMisplacedApproval refuses a body in which an ignored member asks for approvals.
-func (c *call) checkMisplacedApproval() error {
-	for _, m := range c.unknown {
-		if path := approval.FindSetting(m); path != "" {
-			return errMisplacedApproval(fmt.Sprintf("%.200s", path))
-		}
-	}
-	return nil
-}
 
 func errMisplacedApproval(path string) error {
 	return fault.Invalid(path,
@@ -80,7 +51,6 @@ func checkIndentedApproval(t *agent.Tool) error {
 // checkScheduleApprovals checks the approval settings in a schedule's run request. The schedule's
 // service reports a request that can't be decoded.
 func (c *call) checkScheduleApprovals(v *schedule.Schedule) error {
-	c.keepUnknown("schedule.run_request", v.RunRequest, new(run.Request))
 	var req struct {
 		AgentID string      `json:"agent_id"`
 		Tooling run.Tooling `json:"tooling"`

@@ -137,12 +137,16 @@ func (c *call) putAuditRetention() error {
 		return err
 	}
 	var wanted struct {
-		RetentionMS *int64 `json:"retention_ms"`
+		RetentionMS tenancy.Field[*int64] `json:"retention_ms"`
 	}
 	if err := c.object("audit_retention", &wanted); err != nil {
 		return err
 	}
-	p, index, err := c.s.o.AuditRetention.Put(c.ctx(), c.actor(), chain, wanted.RetentionMS)
+	if !wanted.RetentionMS.Set {
+		return fault.Invalid("audit_retention.retention_ms", "retention_ms must be set; null keeps the log for ever.")
+	}
+
+	p, index, err := c.s.o.AuditRetention.Put(c.ctx(), c.actor(), chain, wanted.RetentionMS.Value)
 	return c.result(index, err, http.StatusOK, member{"audit_retention", p})
 }
 

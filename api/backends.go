@@ -82,8 +82,13 @@ func (c *call) putBackend() error {
 		return err
 	}
 	var body struct {
-		Backend *backend.Request `json:"backend"`
-		Tenants []string         `json:"tenants"`
+		Backend *struct {
+			backend.Request
+			// A backend that was read has these.
+			Tenants []string `json:"tenants"`
+			Source  string   `json:"source"`
+		} `json:"backend"`
+		Tenants []string `json:"tenants"`
 	}
 	if err := c.body(&body); err != nil {
 		return err
@@ -91,10 +96,16 @@ func (c *call) putBackend() error {
 	if body.Backend == nil {
 		return fault.Invalid("backend", "The body must have the form {\"backend\": {…}}.")
 	}
+	if key := body.Backend.Key; key != nil && body.Backend.Source != "" && backend.IsKeyPlace(*key) {
+		body.Backend.Key = nil
+	}
+	if body.Tenants == nil && len(body.Backend.Tenants) > 0 {
+		body.Tenants = body.Backend.Tenants
+	}
 	if body.Backend.Owners = body.Tenants; body.Tenants == nil {
 		body.Tenants = []string{c.auth.TenantID}
 	}
-	done, index, err := c.s.o.Backends.Connect(c.ctx(), c.actor(), name, *body.Backend, body.Tenants)
+	done, index, err := c.s.o.Backends.Connect(c.ctx(), c.actor(), name, body.Backend.Request, body.Tenants)
 	if err != nil {
 		return err
 	}

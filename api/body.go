@@ -83,13 +83,8 @@ func (c *call) decode(raw []byte, v any) error {
 		return err
 	}
 	var e envelope
-	unknown, err := strictjson.Inspect(raw, v, e.take)
-	c.ignored = append(c.ignored, unknown...)
-	if err != nil {
+	if err := c.inspect("", raw, v, e.take, ignorable("")); err != nil {
 		return err
-	}
-	if len(unknown) > 0 {
-		c.keepUnknown("", raw, v)
 	}
 	return c.common(&e)
 }
@@ -279,7 +274,11 @@ func (c *call) common(e *envelope) error {
 	if trace := text(e.traceparent); trace != "" && c.r.Header.Get("traceparent") == "" {
 		c.continueTrace(trace)
 	}
-	if err := c.ownTenant("tenant_id", text(e.tenantID)); err != nil {
+
+	// A response that is sent back names the caller's tenant, also if its object belongs to another.
+	tenantID := text(e.tenantID)
+	isResponse := e.correlationID != nil && c.auth != nil && tenantID == c.auth.TenantID
+	if err := c.ownTenant("tenant_id", tenantID); err != nil && !isResponse {
 		return err
 	}
 	if e.auth == nil {
@@ -289,7 +288,10 @@ func (c *call) common(e *envelope) error {
 	if err := strictjson.Decode(e.auth, &a); err != nil {
 		return strictjson.Within("auth", err)
 	}
-	return c.agrees(a)
+	if err := c.agrees(a); err != nil {
+		return err
+	}
+	return c.onlyKnown("auth", e.auth, new(tenancy.Auth), ignorable("auth"))
 }
 
 // agrees rejects a body whose auth member differs from the verified credential.

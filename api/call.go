@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 
-	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -57,7 +57,7 @@ type call struct {
 	audited bool
 	// handed is set once a run that a peer forwards may have been accepted.
 	handed bool
-	// ignored are paths of members of the body that mean nothing here.
+	// ignored are the paths of the body's members that have no effect.
 	ignored []string
 	// bodyWarnings are a put's warnings about what was sent, which the stored object doesn't show.
 	bodyWarnings []string
@@ -65,13 +65,14 @@ type call struct {
 	nonRedacting []string
 	// fieldName is Exchange.FieldName, or nil.
 	fieldName func(parameter string) string
-	// unknown has these members with their values, if the handler has set keepsUnknown.
-	unknown      []approval.Member
-	keepsUnknown bool
+	// strict is set if unknown fields of the body are refused.
+	strict bool
 	// scanned is the body that scanBody has read, until passThrough has used it.
 	scanned *strictjson.Object
 	// planned is set while a put is only planned.
 	planned *planned
+	// readEdition is the state of the object from which a put was completed: see amend.
+	readEdition string
 	// etags are the preconditions of the change: see tenancy.By.
 	etags   string
 	status  int
@@ -183,7 +184,7 @@ func (c *call) page() (read storage.Read, cursor string, limit int, err error) {
 
 // actor returns who requests a change and, for a POST with an idempotency key, the key and the operation that it applies to.
 func (c *call) actor() tenancy.Actor {
-	a := tenancy.Actor{Auth: c.auth, CorrelationID: c.correlationID, Editions: c.etags}
+	a := tenancy.Actor{Auth: c.auth, CorrelationID: c.correlationID, Editions: cmp.Or(c.readEdition, c.etags)}
 	if c.key != "" && c.r.Method == http.MethodPost {
 		a.Idem = &tenancy.Idempotency{Operation: c.r.Method + " " + c.path, Key: c.key}
 	}

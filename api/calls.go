@@ -57,13 +57,11 @@ func (c *call) readOutcome() (runID, callID string, outcome run.Resolve, err err
 	var body struct {
 		Resolve *run.Resolve `json:"resolve"`
 	}
-	c.keepsUnknown = true
 	if err := c.body(&body); err != nil {
 		return "", "", outcome, err
 	}
 	if body.Resolve == nil {
 		return "", "", outcome, fault.Invalid("resolve", "The body must have the form {\"resolve\": {…}}.")
 	}
-	body.Resolve.Unknown = c.unknown
 	return runID, callID, *body.Resolve, nil
 }

@@ -21,7 +21,6 @@ func (c *call) tryAgent() error {
 		Agent json.RawMessage `json:"agent"`
 		Run   json.RawMessage `json:"run_request"`
 	}
-	c.keepsUnknown = true
 	if err := c.body(&body); err != nil {
 		return err
 	}

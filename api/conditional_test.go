@@ -38,7 +38,7 @@ func TestServer_Preconditions(t *testing.T) {
 		"/v1/admin/backup-targets/x":     `{"backup_target":{"directory":"` + t.TempDir() + `"}}`,
 		"/v1/admin/file-bucket":          s3server.Settings("https://s3.invalid"),
 		"/v1/admin/backends/x":           `{"backend":{"kind":"openai","url":"` + models.URL + `/v1"}}`,
-		"/v1/admin/tenants/tnt_b":        `{"tenant_update":{"display_name":"x"}}`,
+		"/v1/admin/tenants/tnt_b":        `{"tenant_update":{"name":"x"}}`,
 		"/v1/admin/tenants/tnt_b/quotas": `{"quota_config":{}}`,
 	} {
 		t.Run(path, func(t *testing.T) {

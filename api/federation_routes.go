@@ -22,7 +22,7 @@ func routes(c *call) resource[placement.Definition, shownRoute] {
 	namesLimit := false // the body of a put has a limit on the data class
 
 	return resource[placement.Definition, shownRoute]{
-		noun: "route", plural: "routes", param: "route_id", get: c.getRoute, delete: o.Delete,
+		noun: "route", plural: "routes", param: "route_id", get: c.getRoute, delete: o.Delete, amends: true,
 		put: func(ctx context.Context, by tenancy.Actor, d placement.Definition) (*shownRoute, bool, uint64, error) {
 			stored, created, index, err := o.Put(ctx, by, d)
 			return showRoute(stored), created, index, err

@@ -46,6 +46,10 @@ func (c *call) readForward() (req *forward.Request, agentID string, create run.R
 	if raw := bytes.TrimSpace(f.Run); len(raw) == 0 || raw[0] != '{' {
 		return nil, "", create, fault.Invalid("forward.run_request", "forward.run_request is required.")
 	}
+	if err := c.onlyKnown("forward.run_request", f.Run, new(addressedRequest), ignorable("forward.run_request")); err != nil {
+		return nil, "", create, err
+	}
+
 	var r forward.RunRequest // for errors that name the field
 	for _, into := range []any{&r, &create} {
 		if err := strictjson.Decode(f.Run, into); err != nil {
@@ -78,13 +82,8 @@ func normalizeSelector(s *run.Selector) error {
 
 // forwardRun creates a run on a target that matches the caller's selector.
 func (c *call) forwardRun() error {
-	c.keepsUnknown = true
 	req, agentID, create, err := c.readForward()
 	if err != nil {
-		return err
-	}
-	c.keepUnknown("forward.run_request", req.Run, &create)
-	if err := c.checkMisplacedApproval(); err != nil {
 		return err
 	}
 	if err := c.checkRequiredApprovals("forward.run_request.", agentID, create.Tooling.RequireApproval); err != nil {

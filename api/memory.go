@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"time"
 
@@ -69,10 +68,7 @@ func (c *call) embeddingModels(tenants []string) map[string]string {
 }
 
 func (c *call) putMemory() error {
-	var body struct {
-		Value    json.RawMessage `json:"value"`
-		Metadata json.RawMessage `json:"metadata"`
-	}
+	var body memory.Item // a program may send back the item that it has read
 	if err := c.body(&body); err != nil {
 		return err
 	}

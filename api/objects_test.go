@@ -14,8 +14,9 @@ import (
 func TestServer_ToolSecret(t *testing.T) {
 	w := newWorld(t, nil)
 	admin, _ := w.key("tnt_a", tenancy.RoleTenantAdmin)
+	url := "https://example.com/"
 	put := func(secret, header string) request {
-		return request{method: "PUT", path: "/v1/tools/tool.signed", key: admin, body: `{"tool":{"kind":"http","config":{"url":"https://example.com/","signing_secret":"` +
+		return request{method: "PUT", path: "/v1/tools/tool.signed", key: admin, body: `{"tool":{"kind":"http","config":{"url":"` + url + `","signing_secret":"` +
 			secret + `","headers":{"Authorization":"` + header + `"}}}}`}
 	}
 	const secret = "very-secret-words"
@@ -29,6 +30,9 @@ func TestServer_ToolSecret(t *testing.T) {
 			t.Errorf("answered %s", s)
 		}
 	}
+
+	w.want(200, put("********", "********"))
+	url = "https://example.org/" // a stored secret doesn't follow
 	if a := w.refuse(400, "invalid_request", put("********", "x")); !strings.Contains(string(a.raw), `"tool.config.signing_secret"`) {
 		t.Errorf("answered %s", a.raw)
 	}
@@ -37,7 +41,7 @@ func TestServer_ToolSecret(t *testing.T) {
 	}
 }
 
-// Members without a value are present all the same, and unknown members are not returned.
+// Members without a value are present all the same.
 //
 // Requirements: Q1.
 func TestServer_WholeObjects(t *testing.T) {
@@ -45,7 +49,7 @@ func TestServer_WholeObjects(t *testing.T) {
 	admin, _ := w.key("tnt_a", tenancy.RolePlatformAdmin)
 	for _, c := range []struct{ method, path, body, holds string }{
 		{"PUT", "/v1/agents/agt_bare", `{"agent":{}}`, `"run_defaults":{},"policy_id":null`},
-		{"PUT", "/v1/agents/agt_bare", `{"agent":{"policy_id":"pol_x","run_defaults":{"max_steps":3,"priority":null,"color":"red"}}}`, `"run_defaults":{"max_steps":3},"policy_id":"pol_x"`},
+		{"PUT", "/v1/agents/agt_bare", `{"agent":{"policy_id":"pol_x","run_defaults":{"max_steps":3,"priority":null}}}`, `"run_defaults":{"max_steps":3},"policy_id":"pol_x"`},
 		{"GET", "/v1/agents/agt_bare", "", `"run_defaults":{"max_steps":3},"policy_id":"pol_x"`},
 		{"GET", "/v1/tools/tool.echo", "", `"config":{}`},
 		{"PUT", "/v1/tools/tool.z", `{"tool":{"kind":"http","config":{"url":"https://example.com/"},"input_schema":{"properties":{"z":{"pattern":"(?!a)"},"a":{}}}}}`, `"warnings":["input_schema.properties.z.pattern is not checked: `},

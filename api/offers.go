@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -36,23 +35,9 @@ type publishedOffer struct {
 	Description string `json:"description,omitempty"`
 }
 
-// namesAmount reports whether the terms of an offer, as it was sent, have a price, which may be 0.
-func namesAmount(sent json.RawMessage) bool {
-	var o struct {
-		Terms struct {
-			Fee    *json.RawMessage `json:"per_run_usd"`
-			Input  *json.RawMessage `json:"per_million_input_usd"`
-			Output *json.RawMessage `json:"per_million_output_usd"`
-		} `json:"terms"`
-	}
-	_ = strictjson.Decode(sent, &o) // the whole offer has been decoded
-
-	return o.Terms.Fee != nil || o.Terms.Input != nil || o.Terms.Output != nil
-}
-
 func (c *call) addOffer() error {
-	var sent json.RawMessage
-	if err := c.object("offer", &sent); err != nil {
+	sent, err := c.wrapped("offer")
+	if err != nil {
 		return err
 	}
 
@@ -60,17 +45,18 @@ func (c *call) addOffer() error {
 	if err := c.part("offer", sent, &req); err != nil {
 		return err
 	}
-	req.NoAmount = req.Terms != nil && !namesAmount(sent)
+	req.Sent = new(offer.SentPrice)
+	_ = strictjson.Decode(sent, req.Sent) // the whole offer has been decoded
 	req.TenantID = cmp.Or(req.TenantID, c.auth.TenantID)
 
-	// The warning comes first, because retention may delete the runs at once.
-	uncopied := c.uncopiedWarnings(cmp.Or(req.CustomerID, req.PartnerTenantID), req.AgentID)
-	added, index, err := c.s.o.Seller.Add(c.ctx(), c.actor(), req)
+	var added *offer.Added
+	var index uint64
+	err = c.amend(func() (err error) {
+		added, index, err = c.s.o.Seller.Add(c.ctx(), c.actor(), req)
+		return err
+	})
 	if err != nil {
 		return err
-	}
-	if added.Offer.FollowRetention {
-		added.Warnings = append(added.Warnings, uncopied...)
 	}
 
 	c.edition(added.Offer.UpdatedAt)

@@ -2,11 +2,14 @@ package api
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/netscope"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -46,7 +49,10 @@ type peeringCreate struct {
 func (c *call) createPeering() error {
 	var body struct {
 		peeringCreate
-		Peering *peeringCreate `json:"peering"`
+		Peering *struct {
+			peeringCreate
+			Auth *tenancy.Auth `json:"auth"` // the schema is that of the whole body
+		} `json:"peering"`
 	}
 	if err := c.optionalBody(&body); err != nil {
 		return err
@@ -55,7 +61,7 @@ func (c *call) createPeering() error {
 		if body.peeringCreate != (peeringCreate{}) {
 			return fault.Invalid("peering", "The body has fields both inside and outside the \"peering\" object; move them all inside.")
 		}
-		return within("peering", c.pair(body.Peering))
+		return within("peering", c.pair(&body.Peering.peeringCreate))
 	}
 	return c.pair(&body.peeringCreate)
 }
@@ -186,7 +192,7 @@ func (c *call) putExports() error {
 		return err
 	}
 	var body struct {
-		Exports []registry.Grant `json:"exports"`
+		Exports []json.RawMessage `json:"exports"`
 	}
 	if err := c.body(&body); err != nil {
 		return err
@@ -194,14 +200,60 @@ func (c *call) putExports() error {
 	if body.Exports == nil { // read as "none", a mistake would revoke all access; read as "no limit", it would grant everything
 		return fault.Invalid("exports", "The body must have the form {\"exports\": [grant, …]}; an empty list grants nothing.")
 	}
-	p, index, err := c.s.o.Peerings.SetExports(c.ctx(), c.actor(), peeringID, body.Exports)
+
+	var p *registry.Peering
+	var index uint64
+	err = c.amend(func() error {
+		exports, err := c.completeGrants(peeringID, body.Exports)
+		if err == nil {
+			p, index, err = c.s.o.Peerings.SetExports(c.ctx(), c.actor(), peeringID, exports)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
+
 	c.index = index
 	c.edition(p.UpdatedAt)
 	notes := slices.Concat(c.missingAgentWarnings(p.Exports), c.omittedAgentWarnings(p))
 	return c.reply(http.StatusOK, append([]member{{"exports", p.Exports}, {"peering", p}}, warnings(notes)...)...)
+}
+
+// grantLimits is the part of a grant that a put keeps.
+type grantLimits struct {
+	Quotas                *registry.GrantQuotas `json:"quotas,omitempty"`
+	MaxDataClassification string                `json:"max_data_classification,omitempty"`
+}
+
+// completeGrants decodes the grants that were sent, each with the stored limits that it omits.
+func (c *call) completeGrants(peeringID string, sent []json.RawMessage) ([]registry.Grant, error) {
+	p, _, err := c.s.o.Peerings.Get(c.ctx(), latest(), peeringID)
+	if err != nil {
+		return nil, err
+	}
+	c.basedOn(p.UpdatedAt)
+
+	if len(sent) > registry.MaxGrants { // the body's own limit counts no items that are raw JSON
+		return nil, fault.Invalid("exports", "exports must have at most %d grants.", registry.MaxGrants)
+	}
+
+	exports := make([]registry.Grant, len(sent))
+	for i, raw := range sent {
+		var named registry.Grant
+		_ = strictjson.Decode(raw, &named) // the completed grant is decoded below
+		if stored, found := p.Export(named.TenantID); found && stored.LocalTenantID == named.LocalTenantID {
+			raw = withOmitted(raw, grantLimits{stored.Quotas, stored.MaxDataClassification})
+		}
+
+		if err := c.part(fmt.Sprintf("exports[%d]", i), raw, &exports[i]); err != nil {
+			return nil, err
+		}
+		if quotas := exports[i].Quotas; quotas != nil && *quotas == (registry.GrantQuotas{}) {
+			exports[i].Quotas = nil
+		}
+	}
+	return exports, nil
 }
 
 // putAddresses replaces the addresses at which another organisation is reached.

@@ -81,7 +81,11 @@ func (p *putPlan) onlyMoves() bool {
 func plan[T, V any](of func(*call) resource[T, V]) func(*call) error {
 	return func(c *call) error {
 		r := of(c)
-		v, err := r.decode(c, true)
+		name, sent, err := r.read(c)
+		if err != nil {
+			return err
+		}
+		v, _, err := r.complete(c, name, sent)
 		if err != nil {
 			return err
 		}
@@ -146,7 +150,7 @@ func (p *planner[T, V]) encode(v *V) (encoded jsondiff.Value, err error) {
 }
 
 // store puts v. A conditional put that changes only the object's set has none of a put's other
-// effects, so that adopting a paused schedule doesn't resume it.
+// effects, so that adopting a schedule that the node has paused doesn't resume it.
 func (r *resource[T, V]) store(c *call, v T) (stored *V, isNew bool, index uint64, err error) {
 	if r.plan == nil || r.plan.set(&v) == "" || c.etags == "" || c.etags == tenancy.NoEdition {
 		return r.put(c.ctx(), c.actor(), v)

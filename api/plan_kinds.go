@@ -61,7 +61,12 @@ func (c *call) toolPlanner() *planner[agent.Tool, agent.Tool] {
 		managedBy: func(t *agent.Tool) *string { return &t.ManagedBy },
 		mask:      func(t agent.Tool) *agent.Tool { return redacted(&t) },
 		compare: func(t agent.Tool) (before, after *agent.Tool, err error) {
-			before, after, err = catalog.PlanTool(c.ctx(), c.actor(), latest(), t, cmp.Or(c.planned, new(planned)).ReplacedTool)
+			by := c.actor()
+			if err := catalog.KeepSecrets(c.ctx(), &by, &t); err != nil {
+				return nil, nil, err
+			}
+
+			before, after, err = catalog.PlanTool(c.ctx(), by, latest(), t, cmp.Or(c.planned, new(planned)).ReplacedTool)
 			if err == nil && c.planned != nil { // a put gets this warning after it has succeeded
 				c.bodyWarnings = append(c.bodyWarnings, toolauth.ChangeWarnings(before, after)...)
 			}
@@ -133,17 +138,25 @@ func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] 
 		set:       func(s *schedule.Schedule) string { return s.ManagedBy },
 		managedBy: func(s *schedule.Schedule) *string { return &s.ManagedBy },
 		compare: func(s schedule.Schedule) (before, after *schedule.Schedule, err error) {
-			if err = schedules.Check(c.ctx(), c.actor(), &s, c.planned.hasAgent); err == nil {
-				before, err = storedOrNil(c, s.ID, schedules.Get)
+			before, err = storedOrNil(c, s.ID, schedules.Get)
+			if err != nil {
+				return nil, nil, err
+			}
+
+			paused, _ := c.pauseAfterPut(before, &s)
+			err = schedules.Check(c.ctx(), c.actor(), &s, c.planned.hasAgent)
+			if paused {
+				s.Status = schedule.Paused
 			}
 			return before, &s, err
 		},
 		effects: func(before, after *schedule.Schedule, _ []jsondiff.Change) (effects []string) {
-			if c.keepsPaused(before) {
+			switch wasPaused := before.Status == schedule.Paused; {
+			case wasPaused && after.Status == schedule.Paused:
 				effects = append(effects, "The schedule stays paused.")
-			} else if c.putsPaused() {
+			case after.Status == schedule.Paused:
 				effects = append(effects, "The schedule will be paused.")
-			} else if before.Status == schedule.Paused {
+			case wasPaused:
 				effects = append(effects, "The paused schedule will be resumed.")
 			}
 			if before.PrincipalID != after.PrincipalID {

@@ -2,7 +2,10 @@ package api
 
 import (
 	"context"
+	"encoding/json"
+	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -67,12 +70,41 @@ func (c *call) usablePrices(read storage.Read, asOf time.Time) (*meter.PriceList
 // pricesBody is the maximum size of a price list, in bytes. The public list has 2 million.
 const pricesBody = 8 << 20
 
+// checkOwnPrices refuses unknown fields in the entries of a price list that have the node's own form. The
+// entries of LiteLLM's list have many fields that don't concern prices.
+func (c *call) checkOwnPrices(sent json.RawMessage, request *meter.PriceRequest) error {
+	var list struct {
+		Models map[string]json.RawMessage `json:"models"`
+	}
+	_ = strictjson.Decode(sent, &list) // the whole list has been decoded
+
+	for _, name := range slices.Sorted(maps.Keys(request.Models)) {
+		entry := request.Models[name]
+		if entry.Rates == (meter.Rates{}) || entry.Provider != "" {
+			continue
+		}
+		if err := c.onlyKnown("prices.models."+name, list.Models[name], &entry, func(string, []byte) bool { return false }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // putPrices replaces the price list of the whole cluster, which only a platform admin may do.
 func (c *call) putPrices() error {
-	var request meter.PriceRequest
-	if err := c.object("prices", &request); err != nil {
+	sent, err := c.wrapped("prices")
+	if err != nil {
 		return err
 	}
+
+	var request meter.PriceRequest
+	if err := c.part("prices", sent, &request); err != nil {
+		return err
+	}
+	if err := c.checkOwnPrices(sent, &request); err != nil {
+		return err
+	}
+
 	wanted, skipped, err := request.List()
 	if err != nil {
 		return strictjson.Within("prices", err)

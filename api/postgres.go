@@ -2,11 +2,8 @@ package api
 
 import (
 	"net/http"
-	"slices"
 
-	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/feed"
-	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
@@ -49,46 +46,14 @@ func (c *call) resolveRefusals(r feed.Resolution) error {
 	return c.result(index, err, http.StatusOK, member{"refused_runs", runs})
 }
 
-// retentionWarnings warns if a retention period, which may be nil, can delete runs that the database
-// lacks. agentID is empty for the tenant's period.
-func (c *call) retentionWarnings(tenantID, agentID string, periodMS *int64) []string {
-	if periodMS == nil {
-		return nil
-	}
-	return c.uncopiedWarnings(tenantID, agentID)
-}
-
-// uncopiedWarnings is retentionWarnings for runs that are known to get a period.
-func (c *call) uncopiedWarnings(tenantID, agentID string) []string {
-	var lacks bool
-	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error { // a warning is no reason to fail
-		coverage, err := c.s.o.Feed.Coverage(r)
-		if err == nil && !coverage.Gap.IsZero() {
-			lacks, err = query.HasRunsUntil(r, tenantID, agentID, coverage.Gap)
-		}
-		return err
-	})
-	if !lacks {
-		return nil
-	}
-	return []string{"This retention deletes runs that the PostgreSQL copy may lack. To keep each run until it is copied, " +
-		"start all nodes with --postgres-backfill."}
-}
-
-// agentRetentionWarnings returns the retentionWarnings of an agent that the response doesn't have yet.
-func (c *call) agentRetentionWarnings(a *agent.Agent) []string {
-	found := c.retentionWarnings(c.auth.TenantID, a.ID, a.RunRetentionMS)
-	return slices.DeleteFunc(found, func(warning string) bool { return slices.Contains(c.bodyWarnings, warning) })
-}
-
 // copyRemainsWarnings says that a deletion doesn't reach the database, if the cluster has a database.
 func (c *call) copyRemainsWarnings() []string {
-	var coverage feed.Coverage
+	var connected bool
 	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) (err error) { // a warning is no reason to fail
-		coverage, err = c.s.o.Feed.Coverage(r)
+		connected, err = c.s.o.Feed.HasArchive(r)
 		return err
 	})
-	if !coverage.Connected {
+	if !connected {
 		return nil
 	}
 	return []string{"The copy in PostgreSQL remains. When the deletion has finished, erase the copy with the SQL in " +

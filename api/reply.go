@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -139,4 +141,22 @@ func (c *call) replayed(replayed bool) int {
 func appendString(b []byte, s string) []byte {
 	raw, _ := json.Marshal(s)
 	return append(b, raw...)
+}
+
+// headerPath matches a path that a header can hold as it is. Names are chosen by the sender.
+var headerPath = regexp.MustCompile(`^[\w.\[\]-]{1,200}$`)
+
+// ignoredFields returns the header value that names the members of a body that have no effect.
+func ignoredFields(paths []string) string {
+	var names []string
+	for _, path := range paths {
+		if isEnvelopeField(path) {
+			continue
+		}
+		if !headerPath.MatchString(path) {
+			path = "?"
+		}
+		names = append(names, path)
+	}
+	return strings.Join(names, ", ")
 }

@@ -11,10 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
-	"go.uber.org/zap"
 )
 
 func (s *Server) handler(rt *router) http.Handler {
@@ -94,6 +95,9 @@ func (c *call) run(rt *router) error {
 		return fault.New(fault.Unavailable, "This node is stopping; try another node, or retry later.").With("service", "node").After(time.Second)
 	}
 	if err := c.preconditions(); err != nil {
+		return err
+	}
+	if err := c.checkOperation(fromPeer); err != nil {
 		return err
 	}
 	return c.route.serve(c)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
@@ -29,6 +28,11 @@ type resource[T, V any] struct {
 
 	// owner returns the fields that hold an object's id and tenant.
 	owner func(*T) (id, tenantID *string)
+	// kept, if set, returns the protections that a put keeps if its body omits them, as a part of a body.
+	// stored is nil for a new object.
+	kept func(id string, stored *V) (any, error)
+	// amends is set if put completes the object from the stored one by itself.
+	amends bool
 	// check, if set, makes further checks before an object is stored.
 	check func(*T) error
 	// updated returns when an object was changed last.
@@ -45,8 +49,6 @@ type resource[T, V any] struct {
 	consequences func(before, after *V) []string
 	// status, if set, returns further members for the response to a get.
 	status func(*V) []member
-	// approvals is set where somebody may mean to ask for approvals: a misplaced setting is refused.
-	approvals bool
 	// plan is set for the kinds that can be planned, and belong to a set.
 	plan *planner[T, V]
 }
@@ -86,21 +88,23 @@ func list[T, V any](of func(*call) resource[T, V]) func(*call) error {
 func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 	return func(c *call) error {
 		r := of(c)
-		v, err := r.decode(c, false)
+		name, sent, err := r.read(c)
 		if err != nil {
 			return err
 		}
+		c.planned = nil // a put takes the same body as a plan, but what it refers to must exist
 
-		var before *V
-		if r.consequences != nil {
-			name, _ := r.owner(&v)
-			before, _, err = r.get(c.ctx(), storage.Read{}, c.auth.TenantID, *name)
-			if err != nil { // it is new, or the put will report the failure
-				before = nil
+		var before, stored *V
+		var isNew bool
+		var index uint64
+		err = c.amend(func() (err error) {
+			var v T
+			v, before, err = r.complete(c, name, sent)
+			if err == nil {
+				stored, isNew, index, err = r.store(c, v)
 			}
-		}
-
-		stored, isNew, index, err := r.store(c, v)
+			return err
+		})
 		if err != nil {
 			return err
 		}
@@ -126,23 +130,49 @@ func (r *resource[T, V]) noticesOf(v *V) []string {
 	return r.notices(v)
 }
 
-// decode reads the object in the body of a put or of its plan.
-func (r *resource[T, V]) decode(c *call, isPlan bool) (v T, err error) {
-	name, err := c.ident(r.param)
+// read returns the id in the path of a put or of its plan, and the object in the body.
+func (r *resource[T, V]) read(c *call) (name string, sent json.RawMessage, err error) {
+	name, err = c.ident(r.param)
 	if err != nil {
-		return v, err
+		return "", nil, err
 	}
-	c.keepsUnknown = r.approvals
+
 	if r.plan != nil {
 		c.planned = new(planned)
 	}
-	if err := c.object(r.noun, &v); err != nil {
-		return v, err
+	sent, err = c.wrapped(r.noun)
+	return name, sent, err
+}
+
+// complete decodes the object that was sent, with the protections that it omits. It also returns the
+// stored object, if there is one and the put depends on it.
+func (r *resource[T, V]) complete(c *call, name string, sent json.RawMessage) (v T, before *V, err error) {
+	dependsOnStored := r.kept != nil || r.amends
+	if dependsOnStored || r.consequences != nil {
+		before, err = storedOrNil(c, name, r.get)
 	}
-	if !isPlan {
-		c.planned = nil // a put takes the same body, but what it refers to must exist
+
+	switch {
+	case !dependsOnStored:
+	case err != nil:
+		return v, nil, err
+	case before == nil:
+		c.basedOnNone()
+	default:
+		c.basedOn(r.updated(before))
 	}
-	return v, r.accept(c, name, &v)
+
+	if r.kept != nil {
+		kept, err := r.kept(name, before)
+		if err != nil {
+			return v, nil, err
+		}
+		sent = withOmitted(sent, kept)
+	}
+	if err := c.part(r.noun, sent, &v); err != nil {
+		return v, nil, err
+	}
+	return v, before, r.accept(c, name, &v)
 }
 
 // accept gives a decoded object its id and tenant, and makes the checks that need the request.
@@ -160,12 +190,10 @@ func (r *resource[T, V]) accept(c *call, name string, v *T) error {
 			return err
 		}
 	}
-	if r.plan != nil {
-		if err := tenancy.CheckManagedBy(r.noun+".managed_by", r.plan.set(v)); err != nil {
-			return err
-		}
+	if r.plan == nil {
+		return nil
 	}
-	return c.checkMisplacedApproval()
+	return tenancy.CheckManagedBy(r.noun+".managed_by", r.plan.set(v))
 }
 
 func remove[T, V any](of func(*call) resource[T, V]) func(*call) error {
@@ -224,29 +252,37 @@ func (c *call) deleteOne(param string, del func(context.Context, tenancy.Actor, 
 
 // object reads the request's body, which holds an object as its member noun, and decodes the object into v.
 func (c *call) object(noun string, v any) error {
+	raw, err := c.wrapped(noun)
+	if err != nil {
+		return err
+	}
+	return c.part(noun, raw, v)
+}
+
+// wrapped reads the request's body, and returns its member noun.
+func (c *call) wrapped(noun string) (json.RawMessage, error) {
 	var body map[string]json.RawMessage
 	if err := c.body(&body); err != nil {
-		return err
+		return nil, err
 	}
 	raw, ok := body[noun]
 	delete(body, noun)
 	if planned := body["planned"]; planned != nil && c.planned != nil {
 		delete(body, "planned")
 		if err := c.part("planned", planned, c.planned); err != nil {
-			return err
-		}
-	}
-	others := slices.Sorted(maps.Keys(body))
-	c.ignored = append(c.ignored, others[:min(len(others), strictjson.MaxUnknown)]...)
-	for _, name := range others {
-		if c.keepsUnknown && !slices.Contains(derived, name) {
-			c.unknown = append(c.unknown, approval.Member{Path: name, Value: body[name]})
+			return nil, err
 		}
 	}
 	if !ok || string(raw) == "null" {
-		return fault.Invalid(noun, "The body must have the form {\"%s\": {…}}.", noun)
+		return nil, fault.Invalid(noun, "The body must have the form {\"%s\": {…}}.", noun)
 	}
-	return c.part(noun, raw, v)
+
+	for _, name := range slices.Sorted(maps.Keys(body)) {
+		if c.strict && !isEnvelopeField(name) {
+			return nil, strictjson.UnknownName("field", name, []string{noun})
+		}
+	}
+	return raw, nil
 }
 
 // warnings returns the member that holds warnings, if there are any.

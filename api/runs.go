@@ -19,7 +19,6 @@ func (c *call) createRun() error {
 		return err
 	}
 	var req run.Request
-	c.keepsUnknown = true
 	if err := c.body(&req); err != nil {
 		return err
 	}
@@ -68,9 +67,6 @@ func (c *call) checkRetried(agentID, runID string) error {
 
 // create responds with the run that a decoded request creates, or with its dry run.
 func (c *call) create(agentID string, req run.Request, meta run.Meta) error {
-	if err := c.checkMisplacedApproval(); err != nil {
-		return err
-	}
 	if err := c.checkRequiredApprovals("", agentID, req.Tooling.RequireApproval); err != nil {
 		return err
 	}

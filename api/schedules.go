@@ -3,9 +3,11 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -15,11 +17,11 @@ func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 	s := c.s.o.Schedules
 	return resource[schedule.Schedule, schedule.Schedule]{
 		noun: "schedule", plural: "schedules", param: "schedule_id",
-		get: c.getSchedule, list: c.listSchedules, put: c.putSchedule, delete: s.Delete,
+		get: c.getSchedule, list: c.listSchedules, put: c.putSchedule, delete: s.Delete, amends: true,
 		updated: func(v *schedule.Schedule) time.Time { return v.UpdatedAt },
 		owner:   func(v *schedule.Schedule) (id, tenantID *string) { return &v.ID, &v.TenantID },
 
-		approvals: true, warnings: c.scheduleWarnings, plan: c.schedulePlanner(),
+		warnings: c.scheduleWarnings, plan: c.schedulePlanner(),
 		check: func(v *schedule.Schedule) error {
 			if v.Cron != "" && v.Event != nil {
 				c.bodyWarnings = append(c.bodyWarnings, "event is ignored, because cron is set. Remove cron to create a trigger.")
@@ -27,9 +29,26 @@ func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 
 			_, errKeep := c.flag("keep_paused")
 			_, errPaused := c.flag("paused")
-			return cmp.Or(errKeep, errPaused, c.checkScheduleApprovals(v))
+			return cmp.Or(errKeep, errPaused, c.checkRunRequest(v), c.checkScheduleApprovals(v))
 		},
 	}
+}
+
+// addressedRequest is a run request that names its agent.
+type addressedRequest struct {
+	AgentID string `json:"agent_id"`
+	run.Request
+}
+
+// checkRunRequest refuses unknown fields in a schedule's run request.
+func (c *call) checkRunRequest(v *schedule.Schedule) error {
+	stored := func() json.RawMessage {
+		stored, _ := storedOrNil(c, v.ID, c.s.o.Schedules.Get)
+		return cmp.Or(stored, new(schedule.Schedule)).RunRequest
+	}
+
+	fields := new(addressedRequest)
+	return c.onlyKnown("schedule.run_request", v.RunRequest, fields, alreadyIn(stored, fields))
 }
 
 func (c *call) getSchedule(ctx context.Context, r storage.Read, tenantID, id string) (*schedule.Schedule, uint64, error) {
@@ -60,11 +79,11 @@ func (c *call) putSchedule(
 	}
 
 	put := c.s.o.Schedules.Put
-	if c.keepsPaused(before) {
-		put, v.PausedBecause = c.s.o.Schedules.PutPaused, before.PausedBecause
-	} else if c.putsPaused() {
-		put, v.PausedBecause = c.s.o.Schedules.PutPaused, ""
+	if paused, because := c.pauseAfterPut(before, &v); paused {
+		put = c.s.o.Schedules.PutPaused
+		v.PausedBecause = because
 	}
+
 	after, isNew, index, err := put(ctx, by, v)
 	if err == nil && before != nil {
 		c.bodyWarnings = append(c.bodyWarnings, after.LostBounds(before)...)
@@ -73,17 +92,23 @@ func (c *call) putSchedule(
 	return c.withHookURL(after), isNew, index, err
 }
 
-// keepsPaused reports whether the put leaves a stored schedule, which may be nil, paused.
-func (c *call) keepsPaused(stored *schedule.Schedule) bool {
-	keep, _ := c.flag("keep_paused") // the resource's check has accepted it
-	wanted := keep || c.putsPaused()
-	return wanted && stored != nil && stored.Status == schedule.Paused
-}
+// pauseAfterPut reports whether a put of sent leaves the schedule paused, and returns the node's reason for
+// the pause. A person's pause has no reason. stored is nil for a new schedule.
+func (c *call) pauseAfterPut(stored, sent *schedule.Schedule) (paused bool, because string) {
+	// The resource's check has accepted the parameters.
+	pause, _ := c.flag("paused")
+	keep, _ := c.flag("keep_paused")
+	resume := c.query.Has("paused") && !pause
 
-// putsPaused reports whether the put asks for a paused schedule, whatever is stored.
-func (c *call) putsPaused() bool {
-	paused, _ := c.flag("paused") // the resource's check has accepted it
-	return paused
+	switch {
+	case resume:
+		return false, ""
+	case stored == nil:
+		return pause || sent.PausedByPerson(), ""
+	case stored.Status != schedule.Paused:
+		return pause, ""
+	}
+	return pause || keep || stored.PausedByPerson(), stored.PausedBecause
 }
 
 func (c *call) pauseSchedule() error { return c.changeSchedule(c.s.o.Schedules.Pause) }

@@ -126,7 +126,7 @@ func TestServer_Idempotency(t *testing.T) {
 		path, body, other string
 		status            int
 	}{
-		{"/v1/agents/agt_a/runs", `{"input":{"type":"text","text":"x"},"novel":1}`, `{"input":{"type":"text","text":"y"}}`, 201},
+		{"/v1/agents/agt_a/runs", `{"input":{"type":"text","text":"x"},"correlation_id":"a"}`, `{"input":{"type":"text","text":"y"}}`, 201},
 		{"/v1/runs/" + runID + ":cancel", "", "", 200},
 		{"/v1/admin/tenants", `{"tenant_create":{"tenant_id":"tnt_c","name":"n"}}`, `{"tenant_create":{"tenant_id":"tnt_d","name":"n"}}`, 201},
 		{"/v1/admin/tenants/tnt_b:disable", "", "", 200},
@@ -139,7 +139,7 @@ func TestServer_Idempotency(t *testing.T) {
 		if first.Header.Get("Idempotent-Replayed") != "" {
 			t.Errorf("%s: the first is a replay", c.path)
 		}
-		q.body = strings.Replace(c.body, `"novel":1`, `"novel":2`, 1) // unknown fields don't belong to the request
+		q.body = strings.Replace(c.body, `_id":"a"`, `_id":"b"`, 1) // the envelope doesn't belong to the request
 		for _, prefix := range []string{"", api.StackBPrefix} {
 			q.path = prefix + c.path
 			again := w.want(200, q)

@@ -24,7 +24,7 @@ func TestServer_SlowBody(t *testing.T) {
 		dial := w.serve(false).Transport.(*based).inner.DialContext
 		key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
 		for path, want := range map[string]int{
-			"/v1/agents/agt_a/runs": 400, "/v1/nothing": 404, "/v1/runs": 405, "/v1/admin/tenants": 403, "/v1/chat/completions": 400, "/v1/runs/run_none:cancel": 404,
+			"/v1/agents/agt_a/runs": 400, "/v1/nothing": 404, "/v1/runs": 405, "/v1/admin/tenants": 403, "/v1/chat/completions": 400, "/v1/runs/run_none:cancel": 400,
 		} {
 			conn, err := dial(t.Context(), "", "")
 			w.must(err)

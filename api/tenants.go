@@ -2,9 +2,11 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 
 	"github.com/nexixai/agentos/api/internal/impact"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -61,29 +63,77 @@ func (c *call) updateTenant() error {
 	if err != nil {
 		return err
 	}
+	sent, err := c.wrapped("tenant_update")
+	if err != nil {
+		return err
+	}
+
 	var update struct {
 		tenancy.TenantUpdate
 		TenantID string `json:"tenant_id"`
 	}
-	if err := c.object("tenant_update", &update); err != nil {
+	if err := c.part("tenant_update", sent, &update); err != nil {
 		return err
 	}
 	if err := c.ownTenant("tenant_update.tenant_id", update.TenantID); err != nil {
 		return err
 	}
 
-	// The warning comes first, because retention may delete the runs at once.
-	found := c.retentionWarnings(tenantID, "", update.RunRetentionMS.Value)
-	t, index, err := c.s.o.Tenants.UpdateTenant(c.ctx(), c.actor(), tenantID, update.TenantUpdate)
+	var t *tenancy.Tenant
+	var index uint64
+	err = c.amend(func() (err error) {
+		if err := c.completeTokenBudget(tenantID, sent, &update.Quotas); err != nil {
+			return err
+		}
+		t, index, err = c.s.o.Tenants.UpdateTenant(c.ctx(), c.actor(), tenantID, update.TenantUpdate)
+		return err
+	})
 	if err != nil {
 		return err
 	}
+
+	var found []string
 	if update.RunRetentionMS.Value != nil {
-		found = append(found, c.impactWarnings(tenantID, (*impact.Checker).OfRetention)...)
+		found = c.impactWarnings(tenantID, (*impact.Checker).OfRetention)
 	}
 
 	c.edition(t.UpdatedAt)
 	return c.result(index, nil, http.StatusOK, append([]member{{"tenant", t}}, warnings(found)...)...)
+}
+
+// completeTokenBudget gives the token budget of a tenant's update the stored limits that it omits.
+func (c *call) completeTokenBudget(tenantID string, sent json.RawMessage, u *tenancy.QuotasUpdate) error {
+	if u.Models.TokenBudget.Value == nil {
+		return nil
+	}
+
+	stored, err := c.storedQuotas(tenantID)
+	if err != nil {
+		return err
+	}
+
+	type withQuotas struct {
+		Quotas tenancy.Quotas `json:"quotas"`
+	}
+	var completed withQuotas
+	err = strictjson.Decode(withOmitted(sent, withQuotas{stored}), &completed)
+	u.Models.TokenBudget.Value = completed.Quotas.Models.TokenBudget
+	return err
+}
+
+// storedQuotas returns the limits of a tenant that a put keeps, and makes the call's write conditional on them.
+func (c *call) storedQuotas(tenantID string) (tenancy.Quotas, error) {
+	t, _, err := c.s.o.Tenants.ReadTenant(c.ctx(), latest(), tenantID)
+	if err != nil {
+		return tenancy.Quotas{}, err
+	}
+
+	c.basedOn(t.UpdatedAt)
+	kept := t.Quotas
+	if budget := kept.Models.TokenBudget; budget != nil { // the window is no limit, and a budget must name it
+		kept.Models.TokenBudget = &tenancy.TokenBudget{MaxTokens: budget.MaxTokens, MaxCostUSD: budget.MaxCostUSD}
+	}
+	return kept, nil
 }
 
 // setTenantStatus returns a handler that sets a tenant's status.
@@ -116,14 +166,30 @@ func (c *call) putQuotas() error {
 	if err != nil {
 		return err
 	}
-	var quotas tenancy.Quotas
-	if err := c.object("quota_config", &quotas); err != nil {
-		return err
-	}
-	t, index, err := c.s.o.Tenants.PutQuotas(c.ctx(), c.actor(), tenantID, quotas)
+	sent, err := c.wrapped("quota_config")
 	if err != nil {
 		return err
 	}
+
+	var t *tenancy.Tenant
+	var index uint64
+	err = c.amend(func() error {
+		stored, err := c.storedQuotas(tenantID)
+		if err != nil {
+			return err
+		}
+
+		var quotas tenancy.Quotas
+		if err := c.part("quota_config", withOmitted(sent, stored), &quotas); err != nil {
+			return err
+		}
+		t, index, err = c.s.o.Tenants.PutQuotas(c.ctx(), c.actor(), tenantID, quotas)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
 	c.edition(t.UpdatedAt)
 	return c.result(index, nil, http.StatusOK, member{"quota_config", t.Quotas})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -23,7 +22,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 	var login []member
 	var loginWarnings []string
 	return resource[agent.Tool, agent.Tool]{
-		noun: "tool", plural: "tools", param: "tool_id", approvals: true,
+		noun: "tool", plural: "tools", param: "tool_id",
 		get: func(ctx context.Context, r storage.Read, tenantID, toolID string) (*agent.Tool, uint64, error) {
 			t, index, err := c.s.o.Catalog.GetTool(ctx, r, tenantID, toolID)
 			if status := c.s.o.ToolLogins.Status(ctx, t, agent.LoginOwner(c.auth)); status != nil { // it needs the unredacted config
@@ -43,8 +42,8 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			return tools, next, index, err
 		},
 		put: func(ctx context.Context, by tenancy.Actor, t agent.Tool) (*agent.Tool, bool, uint64, error) {
-			keep, err := c.flag("keep_secrets")
-			if keep {
+			_, err := c.flag("keep_secrets") // a put always keeps masked secrets
+			if err == nil {
 				err = c.s.o.Catalog.KeepSecrets(ctx, &by, &t)
 			}
 			if err != nil {
@@ -69,26 +68,10 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			}
 			c.bodyWarnings = append(c.bodyWarnings, toolVariableWarnings(t.Config)...)
 			c.bodyWarnings = append(c.bodyWarnings, c.namespaceWarnings(tool.SearchedNamespace(t))...)
-			switch {
-			case !id.ValidTool(t.ID):
+			if !id.ValidTool(t.ID) {
 				return fault.Invalid("tool_id", "tool_id must have the form tool.NAME, such as tool.crm.search.")
-			case t.Kind == tool.KindHTTP && len(t.Config) > 0:
-				return c.part("tool.config", t.Config, new(tool.WebhookConfig))
-			case t.Kind == tool.KindMCP && len(t.Config) > 0:
-				return c.part("tool.config", t.Config, new(tool.ServerConfig))
-			case t.Kind == tool.KindA2A && len(t.Config) > 0:
-				return c.part("tool.config", t.Config, new(tool.A2AConfig))
-			case t.Kind == tool.KindWorker && len(t.Config) > 0:
-				return c.part("tool.config", t.Config, new(tool.WorkerConfig))
-			case t.Kind == tool.KindAgent && len(t.Config) > 0:
-				return c.part("tool.config", t.Config, new(tool.AgentConfig))
-			case t.Kind == agent.KindSearch: // not as ignored fields, which apply would refuse
-				unknown, _ := strictjson.Inspect(t.Config, new(tool.SearchConfig), nil)
-				if names := ignoredFields(unknown); names != "" {
-					c.bodyWarnings = append(c.bodyWarnings, "Unknown fields in config have no effect: "+names+".")
-				}
 			}
-			return nil
+			return c.checkToolConfig(t)
 		},
 		warnings: func(t *agent.Tool) []string {
 			if c.planned != nil && (t.Kind != agent.KindREST || !t.IsServer()) { // the others need the tool's server

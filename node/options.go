@@ -98,9 +98,10 @@ type Options struct {
 	OTLPHeadersFile string
 	OTLPContent     bool
 	PostgresURLFile string
-	// PostgresBackfill and PostgresContent require PostgresURLFile.
-	PostgresBackfill bool
-	PostgresContent  bool
+	// NoPostgresBackfill turns the setting postgres-backfill off.
+	NoPostgresBackfill bool
+	// PostgresContent requires PostgresURLFile.
+	PostgresContent bool
 
 	// Timing is standard or fast; fast shortens the timeouts of raft, gossip and sessions to about a third.
 	Timing          string

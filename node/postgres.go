@@ -23,8 +23,10 @@ const postgresReceiver = "postgres"
 // postgresSettings returns this node's settings. A drill never backfills, because it would copy
 // production's history a second time.
 func (n *Node) postgresSettings() feed.Settings {
-	return feed.Settings{Backfill: n.o.PostgresBackfill && n.drill() == nil, Content: n.o.PostgresContent}
+	return feed.Settings{Backfill: n.backfills() && n.drill() == nil, Content: n.o.PostgresContent}
 }
+
+func (n *Node) backfills() bool { return n.o.PostgresURLFile != "" && !n.o.NoPostgresBackfill }
 
 // openPostgres opens the copy in PostgreSQL.
 func (n *Node) openPostgres() feed.Target {
@@ -81,7 +83,7 @@ func (n *Node) contentWanted(ctx context.Context) bool {
 // formerClusterID implements postgres.Options.FormerClusterID. It returns "" unless a backfill is on.
 func (n *Node) formerClusterID(ctx context.Context) (clusterID string, err error) {
 	err = n.w.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		if !n.o.PostgresBackfill {
+		if !n.backfills() {
 			if b, err := feed.ReadBackfill(r); err != nil || b == nil {
 				return err
 			}
@@ -120,7 +122,7 @@ func (n *Node) postgresStatus(ctx context.Context, leader *feed.Report) (status 
 
 // refusedRuns returns the value of the metric postgres_refused_runs.
 func (n *Node) refusedRuns() float64 {
-	if !n.o.PostgresBackfill {
+	if !n.backfills() {
 		return 0
 	}
 	if status := n.postgresStatus(context.Background(), nil); status != nil {
@@ -181,7 +183,7 @@ func (n *Node) describePostgres(ctx context.Context, d *cluster.Description, mem
 	}
 	wanted := s.Backfill != feed.BackfillOff || len(noBackfill) < len(members)
 	if wanted && len(noBackfill) > 0 && n.drill() == nil {
-		warn("--postgres-backfill is not set on %s. The backfill begins when a leader has the setting. "+
+		warn("--postgres-backfill is off on %s. The backfill begins when a leader has the setting. "+
 			"If no member has it, the backfill ends after ten minutes, and retention can then delete uncopied runs.",
 			strings.Join(noBackfill, ", "))
 	}

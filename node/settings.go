@@ -25,6 +25,7 @@ const (
 )
 
 // Setting is one row of the table of settings. Its value is the field of Options that has the same name without dashes.
+// The field of a setting that is on by default has the prefix No, and the opposite value.
 type Setting struct {
 	// Name is the name of the flag, without dashes. EnvName and Key derive the other two spellings from it.
 	Name    string
@@ -74,9 +75,14 @@ func Lookup(name string) (Setting, bool) {
 	return table[i], true
 }
 
+func (s Setting) onByDefault() bool { return s.Default == "true" }
+
 // field returns the setting's field in o.
 func (s Setting) field(o *Options) reflect.Value {
 	name := strings.ReplaceAll(s.Name, "-", "")
+	if s.onByDefault() {
+		name = "no" + name
+	}
 	return reflect.ValueOf(o).Elem().FieldByNameFunc(func(field string) bool { return strings.EqualFold(field, name) })
 }
 
@@ -113,9 +119,11 @@ func (s Setting) set(o *Options, v string) error {
 	case *Mode:
 		*p = Mode(v)
 	case *bool:
-		if *p, err = strconv.ParseBool(v); err != nil {
-			err = fmt.Errorf("invalid value %q: must be true or false", v)
+		on, wrong := strconv.ParseBool(v)
+		if wrong != nil {
+			return fmt.Errorf("invalid value %q: must be true or false", v)
 		}
+		*p = on != s.onByDefault()
 	case *int:
 		if *p, err = strconv.Atoi(v); err != nil {
 			err = fmt.Errorf("invalid value %q: must be an integer", v)
@@ -143,13 +151,18 @@ func (s Setting) Value(o *Options) string {
 	if list, ok := v.([]string); ok {
 		return strings.Join(list, ",")
 	}
+	if set, ok := v.(bool); ok {
+		return strconv.FormatBool(set != s.onByDefault())
+	}
 	return fmt.Sprint(v)
 }
 
 // plain returns the setting's value in o as YAML and JSON have it.
 func (s Setting) plain(o *Options) any {
 	switch s.Kind() {
-	case KindBool, KindInt, KindList:
+	case KindBool:
+		return s.Value(o) == "true"
+	case KindInt, KindList:
 		return s.field(o).Interface()
 	}
 	return s.Value(o)

@@ -168,8 +168,9 @@ var sections = []struct {
 	{"Export to PostgreSQL", []Setting{
 		{Name: "postgres-url-file", Doc: "File with the connection string of a PostgreSQL database that gets a copy of runs, events, usage and audit log, such as postgres://USER:PASSWORD@HOST/DATABASE. The leader writes it, so all nodes of a cluster need the same value. None when left out."},
 		{
-			Name: "postgres-backfill",
-			Doc:  "Copy all stored runs to PostgreSQL, and keep each run beyond its retention until the database has it.",
+			Name: "postgres-backfill", Default: "true",
+			Doc: "Copy all stored runs to PostgreSQL, and keep each run beyond its retention until the database has it. " +
+				"With false, only runs that end from now on are copied, and retention can delete runs that the database lacks.",
 		},
 		{
 			Name: "postgres-content",

@@ -192,7 +192,6 @@ func (o Options) validateCombinations() error {
 		{"ca-key-file", "ca-cert-file"},
 		{"openai-key-file", "openai-base-url"},
 		{"otlp-headers-file", "otlp-endpoint"},
-		{"postgres-backfill", "postgres-url-file"},
 		{"postgres-content", "postgres-url-file"},
 	} {
 		if given(p[0]) && !given(p[1]) {

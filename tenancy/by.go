@@ -65,6 +65,15 @@ const (
 // Edition names a definition as it was after its last change. Clients get it as an ETag, and send it with their next change.
 func Edition(updated time.Time) string { return updated.UTC().Format(time.RFC3339Nano) }
 
+// IsChanged reports whether err is the error of Unchanged.
+func IsChanged(err error) bool {
+	if !fault.Is(err, fault.Conflict) {
+		return false
+	}
+	field := fault.Of(err).Details["field"]
+	return field == "If-Match" || field == "If-None-Match"
+}
+
 // Unchanged returns fault.Conflict unless the definition that is about to change has one of the editions that b demands. noun is its kind,
 // exists whether there is one, and updated when that was changed last. It is for commands: only there can nobody else be faster.
 func (b By) Unchanged(noun string, exists bool, updated time.Time) error {

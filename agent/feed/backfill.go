@@ -2,7 +2,6 @@ package feed
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -15,7 +14,7 @@ import (
 //	feed-backfill               the Backfill, while it is on
 //	feed-pending/{tenant}/{run} the key of the entry that an ended run waits for
 //	feed-refused/{tenant}/{run} why the run could not be copied
-//	feed-gap                    without a Backfill, the Unix ms up to which runs may be missing
+//	feed-gap                    a time in stores up to version 21, which nothing reads
 const (
 	backfillKey = "feed-backfill"
 	pendingKeys = "feed-pending/"
@@ -99,11 +98,6 @@ func (b *Backfill) restart(tx storage.Tx) error {
 	return jsonkv.Set(tx, backfillKey, &Backfill{Receiver: b.Receiver, Checkpoint: checkpoint})
 }
 
-// noteGap records that the archive may lack runs that have ended so far.
-func noteGap(tx storage.Tx) {
-	tx.Set(gapKey, strconv.AppendInt(nil, tx.Now().UnixMilli(), 10))
-}
-
 // Settings say how much an archive gets.
 type Settings struct {
 	// Backfill says that it gets all stored runs, and that retention waits for it without a limit.
@@ -146,7 +140,6 @@ func evalConfigure(tx storage.Tx, a configureArgs) (none struct{}, err error) {
 		tx.DeleteRange(storage.Prefix(refusedKeys))
 		tx.DeleteRange(storage.Prefix(deletedKeys))
 		tx.DeleteRange(storage.Prefix(missingKeys))
-		noteGap(tx)
 	}
 	if err != nil {
 		return none, err

@@ -250,9 +250,6 @@ func evalOpen(tx storage.Tx, a openArgs) (none struct{}, err error) {
 		return none, err
 	}
 
-	if a.Holds {
-		noteGap(tx)
-	}
 	list = slices.DeleteFunc(list, named(a.Name))
 	return none, saveReceivers(tx, append(list, registered{Name: a.Name, Holds: a.Holds}))
 }
@@ -289,16 +286,11 @@ type doneArgs struct {
 	Name string `json:"name"`
 	// Keys are those of entries, in order.
 	Keys []string `json:"keys"`
-	// Gap says that an archive has refused some of the entries.
-	Gap bool `json:"gap,omitempty"`
 }
 
 func evalDone(tx storage.Tx, a doneArgs) (none struct{}, err error) {
 	if err := refuseBackfill(tx, a.Name); err != nil {
 		return none, err
-	}
-	if a.Gap {
-		noteGap(tx)
 	}
 	return none, deleteEntries(tx, a.Name, a.Keys)
 }

@@ -247,7 +247,7 @@ func (d *delivery) deliver(ctx context.Context) (wait time.Duration, err error) 
 	}
 	done, refused, err := d.target.Receiver.Deliver(ctx, entries)
 	if done > 0 {
-		if failed := d.remove(ctx, entries[:done], refused > 0); failed != nil {
+		if failed := d.remove(ctx, entries[:done]); failed != nil {
 			return 0, errors.Join(err, failed)
 		}
 		d.delivered.Add(int64(done - refused))
@@ -291,9 +291,9 @@ func keysOf(entries []Entry) []string {
 	return keys
 }
 
-// remove deletes entries. dropped says that the receiver lacks some of them.
-func (d *delivery) remove(ctx context.Context, entries []Entry, dropped bool) error {
-	args := doneArgs{Name: d.name, Keys: keysOf(entries), Gap: dropped && d.target.Holds}
+// remove deletes entries.
+func (d *delivery) remove(ctx context.Context, entries []Entry) error {
+	args := doneArgs{Name: d.name, Keys: keysOf(entries)}
 	_, _, err := d.o.Commands.done.Do(ctx, d.o.Store, "", args)
 	return err
 }
@@ -313,7 +313,7 @@ func (d *delivery) trim(ctx context.Context) error {
 		if err != nil || len(oldest) == 0 {
 			return err
 		}
-		if err := d.remove(ctx, oldest, true); err != nil {
+		if err := d.remove(ctx, oldest); err != nil {
 			return err
 		}
 		d.dropped.Add(int64(len(oldest)))

@@ -2,7 +2,6 @@ package feed
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
@@ -130,38 +129,14 @@ func (d *delivery) recordOutcome(err error) {
 	}
 }
 
-// Coverage says which runs retention could delete although the archive lacks them.
-type Coverage struct {
-	// Connected says that the cluster has an archive.
-	Connected bool
-	// Gap is the time up to which such runs were created. It is zero if there can be no such runs.
-	Gap time.Time
-}
+// HasArchive reports whether the cluster copies its runs to an archive.
+func (s *Service) HasArchive(r storage.Reader) (bool, error) {
+	for _, t := range s.o.Targets { // the leader may not have registered them yet
+		if t.Holds {
+			return true, nil
+		}
+	}
 
-// Coverage returns the coverage of the archive.
-func (s *Service) Coverage(r storage.Reader) (Coverage, error) {
 	list, err := readReceivers(r)
-	if err != nil {
-		return Coverage{}, err
-	}
-	for name, t := range s.o.Targets { // the leader may not have registered them yet
-		list = append(list, registered{Name: name, Holds: t.Holds, Settings: t.Settings})
-	}
-	i := slices.IndexFunc(list, func(o registered) bool { return o.Holds })
-	if i < 0 || slices.ContainsFunc(list, func(o registered) bool { return o.Backfill }) {
-		return Coverage{Connected: i >= 0}, nil
-	}
-
-	c := Coverage{Connected: true, Gap: time.Now()}
-	_, lag, err := readBacklog(r, list[i].Name)
-	if err != nil || lag > maxBackoff {
-		return c, err
-	}
-	raw, err := r.Get(gapKey)
-	if err != nil || raw == nil { // an old store has no record of when the archive was connected
-		return c, err
-	}
-	ms, err := strconv.ParseInt(string(raw), 10, 64)
-	c.Gap = time.UnixMilli(ms)
-	return c, err
+	return slices.ContainsFunc(list, func(o registered) bool { return o.Holds }), err
 }

@@ -111,8 +111,6 @@ type Resolve struct {
 	Error    *CallError      `json:"error,omitempty"`
 	// Input replaces the input of a call that is approved.
 	Input json.RawMessage `json:"input,omitempty"`
-	// Unknown are the members of the request that have no meaning.
-	Unknown []approval.Member `json:"-"`
 	Attached
 }
 

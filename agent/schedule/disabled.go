@@ -21,6 +21,9 @@ func pauseReason(message string) string {
 	return message
 }
 
+// PausedByPerson reports whether somebody has asked for the schedule's pause.
+func (s *Schedule) PausedByPerson() bool { return s.Status == Paused && s.PausedBecause == "" }
+
 // PausedByDisabling reports whether a schedule's PausedBecause says that its tenant was disabled.
 func PausedByDisabling(reason string) bool { return pauseReason(reason) == wasDisabled }
 

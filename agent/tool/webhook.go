@@ -266,13 +266,9 @@ var pathVariable = regexp.MustCompile(`[^${]\{[^{}]+\}`)
 // WebhookWarnings says what a tool of kind http sends if its config was written for a REST API.
 func WebhookWarnings(t *agent.Tool) (warnings []string) {
 	const remedy = " To call an existing REST API, use the kind rest ('agentos tools add NAME --openapi FILE --url BASE')."
-	var config struct{ URL, Method string }
+	var config struct{ URL string }
 	if t.Kind != KindHTTP || json.Unmarshal(t.Config, &config) != nil {
 		return nil
-	}
-	if config.Method != "" {
-		warnings = append(warnings, "config.method has no effect: each call is a POST of "+
-			"{tenant_id, run_id, tool_id, tool_call_id, input}."+remedy)
 	}
 	if pathVariable.MatchString(config.URL) {
 		warnings = append(warnings, "Variables in config.url are not filled in: {id} in its path is sent as %7Bid%7D."+remedy)

@@ -18,8 +18,8 @@ type BackupTarget struct {
 	// EverySeconds is the interval; 0 means a day. At is the time of day, in UTC, from which the intervals are counted, such as 02:30.
 	EverySeconds int64  `json:"every_seconds,omitempty"`
 	At           string `json:"at,omitempty"`
-	// KeepLast is how many backups are kept, and KeepDays for how many days; 0 sets no limit. If KeepLast is nil and
-	// KeepDays 0, a stored target keeps its retention, and a new one keeps 14 backups.
+	// KeepLast is how many backups are kept, and KeepDays for how many days; 0 sets no limit. A put keeps the stored
+	// value for nil and 0, unless Explicit names KeepDays. A new target without either keeps 14 backups.
 	KeepLast *int `json:"keep_last,omitempty"`
 	KeepDays int  `json:"keep_days,omitempty"`
 	// Incremental stores each file of the file bucket once, beside the backups, instead of in each.
@@ -37,6 +37,8 @@ type BackupTarget struct {
 	LastFailure *BackupFailure `json:"last_failure,omitempty"`
 	// Progress is set while a long backup is being written.
 	Progress *BackupProgress `json:"progress,omitempty"`
+	// Explicit names the fields whose zero value is sent. Reading a target sets it.
+	Explicit BackupTargetFields `json:"-"`
 }
 
 // BackupProgress says how far a backup has come in its current phase.

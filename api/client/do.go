@@ -278,7 +278,7 @@ func (c *Client) sendTo(ctx context.Context, base, credential string, r Request,
 	}
 	changes := r.Method == http.MethodPut || r.Method == http.MethodPatch || r.Method == http.MethodDelete
 	putsOffer := r.Method == http.MethodPost && r.Path == "/v1/federation/offers"
-	if changes || putsOffer {
+	if changes || putsOffer || strings.HasSuffix(r.Path, ":revert") {
 		set("If-Match", c.call.IfMatch)
 		set("If-None-Match", c.call.IfNoneMatch)
 	}

@@ -13,13 +13,17 @@ import (
 // value of a protection. Where that differs from zero, the type has a field Explicit, which names the fields
 // that are sent regardless. Reading an object sets Explicit, so a put of a changed object means what it says.
 
-// See also RouteFields, QuotaFields and OfferFields. A backup target lifts its limits with a KeepLast of 0.
-
 // AgentFields selects among the fields of an Agent with the same names.
 type AgentFields struct{ RunRetentionMS bool }
 
+// BackupTargetFields selects among the fields of a BackupTarget with the same names.
+type BackupTargetFields struct{ KeepDays bool }
+
 // BudgetFields selects among the fields of a BudgetRule or a GrantBudget with the same names.
 type BudgetFields struct{ LowerCap bool }
+
+// GrantFields selects among the fields of a Grant with the same names.
+type GrantFields struct{ Quotas, MaxDataClassification bool }
 
 // GrantQuotaFields selects among the fields of GrantQuotas with the same names.
 type GrantQuotaFields struct{ MaxConcurrentRuns, Budget, MaxRunCostUSD bool }
@@ -29,11 +33,13 @@ type RunOptionFields struct{ MaxWaitMS bool }
 
 // These types lack the methods that encode and decode them.
 type (
-	plainAgent       Agent
-	plainBudgetRule  BudgetRule
-	plainGrantBudget GrantBudget
-	plainGrantQuotas GrantQuotas
-	plainRunOptions  RunOptions
+	plainAgent        Agent
+	plainBackupTarget BackupTarget
+	plainBudgetRule   BudgetRule
+	plainGrant        Grant
+	plainGrantBudget  GrantBudget
+	plainGrantQuotas  GrantQuotas
+	plainRunOptions   RunOptions
 )
 
 // MarshalJSON implements json.Marshaler.
@@ -41,6 +47,23 @@ func (a Agent) MarshalJSON() ([]byte, error) { return encodeExplicit(plainAgent(
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (a *Agent) UnmarshalJSON(text []byte) error { return decodeExplicit(text, (*plainAgent)(a)) }
+
+// MarshalJSON implements json.Marshaler.
+func (t BackupTarget) MarshalJSON() ([]byte, error) { return encodeExplicit(plainBackupTarget(t)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *BackupTarget) UnmarshalJSON(text []byte) error {
+	return decodeExplicit(text, (*plainBackupTarget)(t))
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (g *Grant) UnmarshalJSON(text []byte) error { return decodeExplicit(text, (*plainGrant)(g)) }
+
+// sentGrant is a Grant in a request. Grant itself has no MarshalJSON, so that other types can embed it.
+type sentGrant Grant
+
+// MarshalJSON implements json.Marshaler.
+func (g sentGrant) MarshalJSON() ([]byte, error) { return encodeExplicit(plainGrant(g)) }
 
 // MarshalJSON implements json.Marshaler.
 func (b BudgetRule) MarshalJSON() ([]byte, error) { return encodeExplicit(plainBudgetRule(b)) }

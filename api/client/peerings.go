@@ -43,7 +43,7 @@ type Peering struct {
 }
 
 // Grant is what one side lets the other do for one tenant.
-// PutExports keeps the stored value of each field that is zero.
+// PutExports keeps the stored value of each field that is zero, unless Explicit names the field.
 type Grant struct {
 	TenantID      string `json:"tenant_id"`       // theirs
 	LocalTenantID string `json:"local_tenant_id"` // ours
@@ -57,6 +57,8 @@ type Grant struct {
 	// Journal says what the caller sees of its runs: "withheld" for results only, or "full". A new
 	// grant withholds by default. In a grant that was read, "" means "full".
 	Journal string `json:"journal,omitempty"`
+	// Explicit names the fields whose zero value is sent. Reading a grant sets it.
+	Explicit GrantFields `json:"-"`
 }
 
 // GrantQuotas limit what the other side may use under one grant; nil means unlimited, 0 means none.
@@ -146,10 +148,13 @@ func (c *Client) GetPeering(ctx context.Context, peeringID string) (*Peering, er
 
 // PutExports replaces the grants for the other side; an empty list grants nothing.
 func (c *Client) PutExports(ctx context.Context, peeringID string, exports []Grant) (*Peering, error) {
-	if exports == nil {
-		exports = []Grant{}
+	sent := make([]sentGrant, len(exports))
+	for i := range exports {
+		sent[i] = sentGrant(exports[i])
 	}
-	return change[Peering](ctx, c, http.MethodPut, "peering", "/v1/federation/peerings/{peering_id}/exports", map[string]any{"exports": exports}, peeringID)
+
+	body := map[string][]sentGrant{"exports": sent}
+	return change[Peering](ctx, c, http.MethodPut, "peering", "/v1/federation/peerings/{peering_id}/exports", body, peeringID)
 }
 
 // PutAddresses replaces the addresses (HOST:PORT or URL) at which the other side's federation listeners are expected.

@@ -97,7 +97,7 @@ type EntitlementsUpdate struct {
 	ToolIDsAllowed       Opt[[]string] `json:"tool_ids_allowed,omitzero"`
 }
 
-// QuotasUpdate is any subset of Quotas. A token budget can only be replaced as a whole.
+// QuotasUpdate is any subset of Quotas. A token budget is sent as a whole.
 type QuotasUpdate struct {
 	Runs struct {
 		MaxConcurrentRuns Opt[*int64]   `json:"max_concurrent_runs,omitzero"`

@@ -118,7 +118,7 @@ components:
       description: For the clients of model APIs, whether to repeat the request.
       schema: {type: boolean}
     IgnoredFields:
-      description: The fields of the request's body that mean nothing here, by their paths; at least the first ten, separated by commas.
+      description: The fields of the request's body that a compatible API has ignored, or that a route has withheld, by their paths and separated by commas.
       schema: {type: string}
     Edition:
       description: Names the definition as it is now, for `If-Match`. Absent if it can't be changed.

@@ -1,6 +1,5 @@
-// Package approval recognises request members that concern an approval and would be ignored.
-// Unknown members are normally harmless. These are not: a call would be made with arguments that
-// its approver has replaced, or without the approval that somebody has asked for.
+// Package approval reads people's decisions about tool calls. In a protocol that ignores unknown members, it
+// recognises those that may carry arguments: the call would be made with arguments that its approver has replaced.
 package approval
 
 import (
@@ -13,14 +12,9 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 )
 
-var (
-	argumentsName = regexp.MustCompile(`(?i)input|args|argument|param|payload|edit|modif|overrid|patch`)
-	// settingName also matches common misspellings, but not "approved_by".
-	settingName = regexp.MustCompile(`(?i)ap+r+ov+(a|e[lr]|e$|e[_-])`)
-)
+var argumentsName = regexp.MustCompile(`(?i)input|args|argument|param|payload|edit|modif|overrid|patch`)
 
 // Member is a member of a request that the receiver doesn't know.
 type Member struct {
@@ -81,47 +75,6 @@ func (m Member) carriesArguments(names map[string]bool) bool {
 		}
 	}
 	return argumentsName.MatchString(name)
-}
-
-// FindSetting returns the path of a setting in or below m that asks for approvals, or "".
-func FindSetting(m Member) string { return findSetting(m.Path, m.name(), decode(m.Value)) }
-
-func findSetting(path, name string, value any) string {
-	if settingName.MatchString(name) && asks(value) {
-		return path
-	}
-	switch value := value.(type) {
-	case map[string]any:
-		for _, key := range slices.Sorted(maps.Keys(value)) {
-			if found := findSetting(key, key, value[key]); found != "" {
-				return path + "." + found
-			}
-		}
-	case []any:
-		for _, item := range value {
-			if found := findSetting("[]", "", item); found != "" {
-				return path + found
-			}
-		}
-	}
-	return ""
-}
-
-// asks reports whether the value of a setting may ask for approvals.
-func asks(value any) bool {
-	switch value := value.(type) {
-	case nil:
-		return false
-	case bool:
-		return value
-	case string:
-		return id.Valid(value) && value != "never" && value != "none"
-	case []any:
-		return slices.ContainsFunc(value, asks)
-	case map[string]any:
-		return len(value) > 0
-	}
-	return true
 }
 
 // SameInput reports whether two inputs are the same JSON value, however they are formatted.

@@ -1,8 +1,6 @@
 package strictjson
 
 import (
-	"maps"
-	"reflect"
 	"slices"
 	"strings"
 )
@@ -34,22 +32,6 @@ func Nearest(path string, known []string) string {
 		}
 	}
 	return nearest
-}
-
-// NearestIn is Nearest for a path that Inspect has returned for v.
-func NearestIn(path string, v any) string {
-	t := shapeOf(reflect.TypeOf(v).Elem())
-	names := strings.Split(path, ".")
-	for _, name := range names[:len(names)-1] {
-		name, _, indexed := strings.Cut(name, "[")
-		if t, _ = t.field([]byte(name)); indexed {
-			t = t.item()
-		}
-	}
-	if t == nil {
-		return ""
-	}
-	return Nearest(path, slices.Sorted(maps.Keys(t.fields)))
 }
 
 // distance counts the insertions, deletions, substitutions and transpositions that turn a into b.

@@ -45,6 +45,11 @@ type Description struct {
 	EmbeddingModels map[string]string `json:"embedding_models,omitempty"`
 }
 
+// IsKeyPlace reports whether a text is a value of Description.Key, which says only where the key is.
+func IsKeyPlace(key string) bool {
+	return slices.Contains([]string{"sealed", "file", "command", "none"}, key)
+}
+
 func describe(r *Record) *Description {
 	d := &Description{
 		Name: r.Name, Kind: r.Kind, URL: r.URL, Region: r.Region, Source: "connected", Key: "none", KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS,

@@ -40,6 +40,8 @@ type addArgs struct {
 	Key *tenancy.CustomerKey `json:"key,omitempty"`
 	// PseudonymKey is for a local peering that needs its first key.
 	PseudonymKey string `json:"pseudonym_key,omitempty"`
+	// KeepsAnnounced says that the request's terms don't replace an announced price.
+	KeepsAnnounced bool `json:"keeps_announced,omitempty"`
 }
 
 // Added is the result of Seller.Add.
@@ -77,7 +79,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if done.Created = o == nil; o != nil && req.Terms != nil {
 		announced = o.At(tx.Now()).Announced
 	}
-	if o, err = req.update(o, &p, tx.Now(), a.By); err != nil {
+	if o, err = req.update(o, &p, tx.Now(), &a); err != nil {
 		return done, err
 	}
 	if err := req.checkPrice(&p, offered, done.Created); err != nil {
@@ -152,7 +154,7 @@ func (c *Commands) offeredAgent(tx storage.Tx, a *addArgs) (*agent.Agent, error)
 }
 
 // update returns the offer that r makes of o, which is nil if there is none yet.
-func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, by tenancy.By) (*registry.Offer, error) {
+func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, a *addArgs) (*registry.Offer, error) {
 	exists := o != nil
 	if !exists {
 		o = &registry.Offer{
@@ -161,7 +163,7 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 		}
 		o.ID = o.OfferID()
 	}
-	if err := by.Unchanged("offer", exists, o.UpdatedAt); err != nil {
+	if err := a.By.Unchanged("offer", exists, o.UpdatedAt); err != nil {
 		return nil, err
 	}
 	o.Conditions, o.UpdatedAt = o.At(now), now
@@ -176,6 +178,17 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 	}
 	switch {
 	case r.Terms == nil:
+	case a.KeepsAnnounced && o.Announced != nil:
+		announced := *o.Announced
+		if r.Terms.Subcontracts != o.Terms.Subcontracts {
+			announced.Terms.Subcontracts = r.Terms.Subcontracts
+		}
+		if r.Terms.Repeatable != o.Terms.Repeatable {
+			announced.Terms.Repeatable = r.Terms.Repeatable
+		}
+
+		o.Terms = *r.Terms
+		o.Announced = &announced
 	case r.From.IsZero():
 		o.Terms, o.Announced = *r.Terms, nil
 	case !exists:

@@ -39,8 +39,8 @@ type Request struct {
 	Terms   *negotiation.Terms `json:"terms"`
 	From    time.Time          `json:"from"`
 	Journal string             `json:"journal"`
-	// NoAmount says that Terms were sent without any of their prices, which isn't the same as a price of 0.
-	NoAmount bool `json:"-"`
+	// Sent, if set, tells the amounts of Terms that are 0 from those that were omitted.
+	Sent *SentPrice `json:"-"`
 	// Budget and MaxRunCostUSD are set in the grant, unless they are nil.
 	Budget        *Budget  `json:"budget"`
 	MaxRunCostUSD *float64 `json:"max_run_cost_usd"`
@@ -196,11 +196,11 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 		args.PeeringID = peeringID
 		return err
 	})
-	if err == nil && req.NoAmount {
-		err = s.checkNoAmount(ctx, &req, args.PeeringID)
-	}
 	if err == nil {
 		args.Agent, err = s.agentFor(ctx, &req)
+	}
+	if err == nil {
+		err = s.protectPrice(ctx, &args)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -400,29 +400,6 @@ func errNoPrice() error {
 	return fault.Invalid("offer.terms",
 		"A new offer to a customer must have a price in offer.terms (--per-run). To make it free, set per_run_usd "+
 			"to 0 (--per-run 0).")
-}
-
-// checkNoAmount refuses a new offer to a customer whose terms name no price. The command can't, because
-// its terms have all amounts.
-func (s *Seller) checkNoAmount(ctx context.Context, req *Request, peeringID string) error {
-	return s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
-		p, err := registry.GetPeering(r, peeringID)
-		switch missing := fault.Is(err, fault.NotFound); {
-		case missing && req.CustomerID != "":
-			return errNoPrice()
-		case missing:
-			return nil
-		case err != nil || !p.IsLocal() || !p.Local.Customer:
-			return err
-		}
-
-		grant, _ := p.Export(req.PartnerTenantID)
-		existing, err := registry.GetOffer(r, p.ID, &grant, req.AgentID)
-		if err == nil && existing == nil {
-			return errNoPrice()
-		}
-		return err
-	})
 }
 
 // checkPrice refuses an offer that would earn nothing by an oversight.

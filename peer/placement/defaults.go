@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Unless a route says otherwise, another organisation gets runs up to DefaultMaxClass, redacted by
@@ -27,6 +29,38 @@ type Definition struct {
 	NoClientTools *bool   `json:"no_client_tools,omitempty"`
 	AdoptTimeout  *bool   `json:"adopt_timeout,omitempty"`
 	RestoreValues *bool   `json:"restore_values,omitempty"`
+}
+
+// UnmarshalJSON implements json.Unmarshaler. A protection that is null is off, and so is an empty class limit.
+func (d *Definition) UnmarshalJSON(text []byte) error {
+	type plain Definition
+	if err := strictjson.Unmarshal(text, (*plain)(d)); err != nil {
+		return err
+	}
+
+	var named struct {
+		Redact        tenancy.Field[string] `json:"redact"`
+		NoClientTools tenancy.Field[bool]   `json:"no_client_tools"`
+		Targets       []struct {
+			MaxClass tenancy.Field[string] `json:"max_data_classification"`
+		} `json:"targets"`
+	}
+	if err := strictjson.Unmarshal(text, &named); err != nil {
+		return err
+	}
+
+	if named.Redact.Set {
+		d.Redact = &named.Redact.Value
+	}
+	if named.NoClientTools.Set {
+		d.NoClientTools = &named.NoClientTools.Value
+	}
+	for i, target := range named.Targets {
+		if target.MaxClass.Set && !d.Targets[i].Local {
+			d.Targets[i].MaxDataClassification = cmp.Or(target.MaxClass.Value, highestClass)
+		}
+	}
+	return nil
 }
 
 // Definition returns a stored route with the settings that have a default by value, so that a put of

@@ -139,7 +139,7 @@ var grantable = [...]tenancy.Scope{
 
 // Limits of what one side grants the other.
 const (
-	maxGrants      = 1000
+	MaxGrants      = 1000
 	maxGrantAgents = 1000
 	// maxExports limits all grants together, in bytes of JSON: the other side receives them in one answer with everything else it
 	// is told, which has at most MaxReport bytes.
@@ -170,8 +170,8 @@ func ValidateExports(grants []Grant) error {
 // validGrants checks the form of grants, whichever side they come from. Unknown scopes are kept: a grant from another version
 // does no harm.
 func validGrants(field string, grants []Grant) error {
-	if len(grants) > maxGrants {
-		return fault.Invalid(field, "A peering must have at most %d grants.", maxGrants)
+	if len(grants) > MaxGrants {
+		return fault.Invalid(field, "A peering must have at most %d grants.", MaxGrants)
 	}
 	seen := make(map[[2]string]bool, len(grants))
 	for i := range grants {

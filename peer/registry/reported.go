@@ -82,8 +82,8 @@ func decodeGrants(sent []json.RawMessage) (grants []Grant, omitted []error) {
 	}
 	grants, seen := []Grant{}, make(map[[2]string]bool)
 	for i, raw := range sent {
-		if len(grants) == maxGrants || len(omitted) == maxGrants {
-			return grants, append(omitted, fault.Invalid("grants", "A peering must have at most %d grants.", maxGrants))
+		if len(grants) == MaxGrants || len(omitted) == MaxGrants {
+			return grants, append(omitted, fault.Invalid("grants", "A peering must have at most %d grants.", MaxGrants))
 		}
 		var g Grant
 		err := strictjson.Within(fmt.Sprintf("grants[%d]", i), strictjson.Decode(raw, &g))

@@ -25,7 +25,7 @@ func (b *bench) history() {
 	var starter harness.Starter
 	var clusters [2]*harness.Cluster
 	var orders [2]order
-	for i, flags := range [][]string{nil, {"--postgres-url-file=" + db.URLFile(b.stage), "--postgres-backfill", "--postgres-content"}} {
+	for i, flags := range [][]string{nil, {"--postgres-url-file=" + db.URLFile(b.stage), "--postgres-content"}} {
 		clusters[i] = harness.NewCluster(b.stage, b.build.Binary(b.stage), &starter, 1, flags...)
 		defer clusters[i].Nodes[0].Kill(b.stage)
 		orders[i] = runsOrder(harness.NewTenant(b.stage, clusters[i].Admin(b.stage, 0), nil), "runs", threeSteps, 64, 5*b.seconds)

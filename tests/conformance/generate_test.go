@@ -112,7 +112,7 @@ func calls(o *conformance.Operation) bool {
 
 // TestGenerated sends valid and invalid generated requests to every operation that has a body or query parameters. Every
 // response must match the documents, and none may be a 5xx. The node must refuse what a schema rejects and name the
-// member at fault, and must ignore unknown members.
+// member at fault. Its own API must refuse unknown members and parameters, and the other protocols must ignore them.
 //
 // Requirements: Q1.
 func TestGenerated(t *testing.T) {
@@ -138,12 +138,19 @@ func TestGenerated(t *testing.T) {
 		if s == nil {
 			continue // TestAnswers reports it
 		}
-		g := &generated{world: w, o: o, free: lenient[key(o)], sample: s, make: &conformance.Maker{Rand: rand.New(rand.NewPCG(start, 1))}}
+		maker := &conformance.Maker{Rand: rand.New(rand.NewPCG(start, 1))}
+		g := &generated{world: w, o: o, free: lenient[key(o)], lenient: lenient, sample: s, make: maker}
 		t.Run(o.OperationID, func(t *testing.T) {
 			g.queries(t)
+			if isOwn(o) {
+				g.refusesUnknown(t)
+				g.putsBack(t)
+			} else if o.Body() != nil {
+				g.extras(t)
+			}
+
 			if o.Body() != nil {
 				g.faults(t)
-				g.extras(t)
 				g.unsetContainers(t)
 				g.sound(t, rounds)
 			}
@@ -155,7 +162,8 @@ func TestGenerated(t *testing.T) {
 // generated tests one operation with generated requests.
 type generated struct {
 	*world
-	o, free *conformance.Operation // from the strict document, and from the one that allows additional members
+	o, free *conformance.Operation            // from the strict document, and from the one that allows additional members
+	lenient map[string]*conformance.Operation // all operations of the latter
 	sample  sample
 	make    *conformance.Maker
 }
@@ -266,7 +274,7 @@ func mixed(sample, made any) any {
 	return out
 }
 
-// queries sends invalid query parameters, and an unknown one, which the node must ignore.
+// queries sends invalid query parameters, and an unknown one, which other protocols must ignore.
 func (g *generated) queries(t *testing.T) {
 	sample := sync.OnceValue(func() request { return g.sample(g.world) }) // a refused request doesn't use it up
 	any := false
@@ -284,7 +292,7 @@ func (g *generated) queries(t *testing.T) {
 			}
 		}
 	}
-	if any {
+	if any && !isOwn(g.o) {
 		r := sample()
 		r.query = strings.TrimPrefix(r.query+"&zz_unknown=1", "&")
 		if a := g.send(t, r); a.Status/100 != 2 && !slices.Contains([]int{r.status}, a.Status) {

@@ -91,14 +91,3 @@ func firstKeys(r storage.Reader, span storage.Range, limit int) (keys []string, 
 	})
 	return keys, err
 }
-
-// HasRunsUntil reports whether a tenant has a run that was created no later than a time. agentID, if
-// set, selects the runs of one agent.
-func HasRunsUntil(r storage.Reader, tenantID, agentID string, until time.Time) (bool, error) {
-	prefix := state.ListPrefix(tenantID)
-	if agentID != "" {
-		prefix = state.AgentPrefix(tenantID, agentID)
-	}
-	keys, err := firstKeys(r, storage.Range{From: prefix, To: prefix + state.SortableMS(until.UnixMilli()+1)}, 1)
-	return len(keys) > 0, err
-}

@@ -31,6 +31,7 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 	c := &Commands{tenants: tenants, agents: agents}
 	c.expire = storage.Define(reg, "run.expire", c.evalExpire)
 	c.clear = storage.Define(reg, "run.clear", evalClear)
+	reg.Declare(agent.HasRuns(hasRuns))
 	return c
 }
 
@@ -119,6 +120,10 @@ func (c *Commands) evalExpire(tx storage.Tx, a expireArgs) (n int, err error) {
 	if len(gone) == 0 {
 		return 0, nil
 	}
+	if err := dropUnusedPeriods(tx, a.TenantID); err != nil {
+		return 0, err
+	}
+
 	by := tenancy.By{TenantID: a.TenantID, Principal: tenancy.NodePrincipal}
 	return len(gone), by.Audit(tx, "run.expire", "run/"+gone[0].ID(), map[string]any{"runs": len(gone), "last_run_id": gone[len(gone)-1].ID()})
 }

@@ -29,11 +29,8 @@ func (s *Service) prepareApproval(ctx context.Context, k state.Keys, c *state.Ca
 	if r.Decision != run.Approve || string(r.Input) == "null" {
 		r.Input = nil
 	}
-	if r.Decision != run.Approve {
+	if r.Input == nil {
 		return nil
-	}
-	if err := approval.CheckArguments(r.Unknown, c.Input); err != nil || r.Input == nil {
-		return err
 	}
 	_, known := c.Expects(r)
 	if (known == nil || known.Input == nil) && approval.SameInput(r.Input, c.Input) {

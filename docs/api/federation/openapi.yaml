@@ -16,7 +16,7 @@ info:
 
 
     Runs and their events are as Stack A's document tells them. What it says of bodies holds here too: unknown fields are
-    ignored, null counts as absent unless it is said otherwise, and a body holds at most 1 MiB (ingest 4 MiB, a peer's forward
+    refused, except between nodes, null counts as absent unless it is said otherwise, and a body holds at most 1 MiB (ingest 4 MiB, a peer's forward
     2 MiB), is nested at most 64 deep, and names nothing twice in one object. GET also answers HEAD at the API listener, where
     every path also stands below `/stack-b`.
 servers:
@@ -3693,10 +3693,13 @@ components:
         journal: {type: string, description: "`full` or `withheld`: what the caller sees of its runs. Absent means `full`."}
     GrantQuotas:
       type: object
+      description: A put keeps a limit that it omits, and null lifts the limit.
       properties:
-        max_concurrent_runs: {type: integer, format: int64, minimum: 0}
+        max_concurrent_runs: {type: integer, format: int64, minimum: 0, nullable: true, x-agentos-null: never-returned}
         budget:
           type: object
+          nullable: true
+          x-agentos-null: never-returned
           description: What all runs under the grant may cost per calendar window, in UTC.
           required: [max_cost_usd, window]
           properties:
@@ -3705,6 +3708,8 @@ components:
             lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
         max_run_cost_usd:
           type: number
+          nullable: true
+          x-agentos-null: never-returned
           minimum: 0
           maximum: 1000000
           description: What one run may cost. With a budget, the default is the offer's cap, or else a hundredth of the budget.

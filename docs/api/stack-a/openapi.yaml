@@ -4,7 +4,7 @@ info:
   version: "1.02"
   description: >-
     Agents, runs, their events, tools and memory; whether a node serves; and, under the tag `admin`, tenants, keys, quotas,
-    audit and the cluster. Unknown fields of a request are ignored; null counts as absent unless it is said otherwise. Beside
+    audit and the cluster. Unknown fields and query parameters are refused, except by MCP, A2A and triggers; null counts as absent unless it is said otherwise. Beside
     its noun any body may carry `auth` and `tenant_id`, which must agree with the credential (403), and `correlation_id` and
     `traceparent`, which count where the header is absent. A body holds at most 1 MiB, is nested at most 64 deep, and names
     nothing twice in one object. GET also answers HEAD. Every path also stands below `/stack-b`.
@@ -1205,6 +1205,7 @@ paths:
         - apiKey: []
       x-agentos-scope: agents:write
       parameters:
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -1233,6 +1234,7 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1402,7 +1404,7 @@ paths:
       parameters:
         - name: keep_secrets
           in: query
-          description: Keep the secrets that the body has as `********`. The tool's URL and other connection settings must be unchanged.
+          description: Has no effect, because every put keeps the secrets that its body has as `********`, if the tool's URL and other connection settings are unchanged.
           schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
@@ -3744,9 +3746,9 @@ paths:
     put:
       operationId: quotasPut
       tags: [admin]
-      summary: Replace a tenant's quotas
+      summary: Set a tenant's quotas
       description: >-
-        Takes `platform:admin`. What is left out is unlimited.
+        Takes `platform:admin`. A limit that is left out stays, and null lifts it.
       security:
         - bearer: []
         - apiKey: []
@@ -6653,13 +6655,13 @@ components:
     KeepPaused:
       name: keep_paused
       in: query
-      description: A paused schedule stays paused. Otherwise a put resumes it.
+      description: A schedule that the node has paused stays paused, as one that a person has paused always does.
       schema: {type: boolean, default: false}
     Paused:
       name: paused
       in: query
-      description: The schedule is stored as paused, even if it is new or active.
-      schema: {type: boolean, default: false}
+      description: The schedule is stored as paused, even if it is new or active. With `false`, it is resumed, even if a person has paused it.
+      schema: {type: boolean}
     ScheduleId:
       name: schedule_id
       in: path
@@ -8479,7 +8481,7 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "The settings that depend on the tool's `kind`, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. Fields that belong to other kinds of tool are ignored, whatever their values. The exception is a `rest` tool, which is refused if it has such fields."
+      description: "The settings that depend on the tool's `kind`, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. Fields that belong to other kinds of tool are refused. Except for a `rest` tool, they may be present if they are empty."
       properties:
         queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` if the server is reached through a tool worker (a program on your machine): the name of the queue from which workers fetch the calls. The name has 1 to 128 letters, digits, `.`, `_` and `-`."}
         agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
@@ -10352,7 +10354,7 @@ components:
                 kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
             every_seconds: {type: integer, format: int64, minimum: 60, maximum: 2678400, default: 86400}
             at: {type: string, default: "00:00", description: The time of day in UTC from which the intervals are counted.}
-            keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. Without `keep_last` and `keep_days`, 14."}
+            keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. A put keeps the stored value if it omits the field. A new target without `keep_last` and `keep_days` keeps 14."}
             keep_days: {type: integer, minimum: 0, maximum: 10000, default: 0, description: For how many days they are kept; 0 sets no limit.}
             incremental: {type: boolean, default: false, description: "Store each file of the file bucket once, beside the backups, instead of in each."}
     BackupTarget:
@@ -10553,7 +10555,7 @@ components:
               maxProperties: 10000
               additionalProperties:
                 type: object
-                description: An entry without a price for input or output is refused, unless it is one of LiteLLM's list.
+                description: An entry without a price for input or output is refused, unless it is one of LiteLLM's list. Only such an entry may have further fields.
                 properties:
                   input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, x-agentos-default: 0, description: Left out beside a price for output it is the same as that.}
                   cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}

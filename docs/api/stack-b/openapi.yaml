@@ -5,7 +5,7 @@ info:
   description: >-
     Governed access to models: chat and embeddings in OpenAI's wire format, the same in an envelope of its own, the models that
     a tenant may use, policy, and what was spent. Every call passes policy, budget, route, provider, policy and meter, in this
-    order. Unknown fields of a request are ignored; null counts as absent unless it is said otherwise.
+    order. Unknown fields and query parameters are refused, except in the formats of OpenAI and Anthropic; null counts as absent unless it is said otherwise.
 servers:
   - url: /
     description: A node's API.

@@ -145,10 +145,9 @@ func (o *org) assemble(i int) *process {
 		simulation.Options.Workers = o.w.plan.buyerWorkers
 	}
 	simulation.Models = o.models()
-	if history := o.w.plan.has("history"); history || o.w.plan.plainCopy {
+	if o.w.plan.has("history") {
 		simulation.Options.PostgresURLFile = "unused"
-		simulation.Options.PostgresBackfill = history
-		simulation.Options.PostgresContent = history
+		simulation.Options.PostgresContent = true
 		simulation.Database = databaseConn{p}
 	}
 	var err error

@@ -110,7 +110,6 @@ type plan struct {
 
 	collector     string // the URL to which nodes send traces
 	tracedContent bool   // traces have prompts and the data of tools
-	plainCopy     bool   // nodes have a database, but no backfill
 }
 
 func (p *plan) has(feature string) bool { return slices.Contains(p.features, feature) }

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	backfillFlag = "--postgres-backfill"
-	contentFlag  = "--postgres-content"
+	noBackfillFlag = "--postgres-backfill=false"
+	contentFlag    = "--postgres-content"
 )
 
 // historyCase is a cluster with a tenant, and a database to which connect connects it.

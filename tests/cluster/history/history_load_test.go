@@ -35,7 +35,7 @@ func TestHistoryLoad_BackfillOfRelease(t *testing.T) {
 	h := historyCaseOf(t, harness.NewCluster(t, harness.StampedRelease(t, versionWithoutBackfill), &starter, 3))
 	want := h.createDigested(*historyRuns)
 
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.setRetention("1s")
 
 	began := time.Now()
@@ -44,7 +44,7 @@ func TestHistoryLoad_BackfillOfRelease(t *testing.T) {
 	b.reach(b.runs / 4)
 
 	h.urlFile = h.db.PooledURLFile(t)
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	b.injectFaults()
 
 	early := b.leastHeap(b.runs*5/10, b.runs*6/10)
@@ -214,7 +214,7 @@ func TestHistoryLoad_LevelDisk(t *testing.T) {
 	t.Parallel()
 	h := newHistoryCase(t, 1)
 	h.urlFile = h.db.PooledURLFile(t)
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.awaitStatus("backfill", "complete")
 	h.setRetention(historyPeriod.String())
 	h.cli("audit", "retention", "--tenant", h.tenant.ID, "--keep", historyPeriod.String(), "--yes-really")

@@ -24,7 +24,7 @@ func newLossCase(t *testing.T) *lossCase {
 	h.db.Database = "agentos"
 	h.urlFile = h.db.URLFile(t)
 
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.awaitStatus("backfill", "complete")
 	h.expireRun()
 	h.shell(h.guideCommands("## Keep history in PostgreSQL")[0])
@@ -113,7 +113,7 @@ func TestHistory_LostDatabase(t *testing.T) {
 
 	h.shell("dropdb --force agentos; createdb agentos")
 	h.wantLoss()
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.wantLoss()
 
 	h.restore()
@@ -206,7 +206,7 @@ func TestHistory_SilentHostAndRefusedAudit(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	h.connect(backfillFlag)
+	h.connect()
 	h.awaitStatus("backfill", "complete")
 
 	h.db.Query(t, "ALTER TABLE agentos.audit ADD CONSTRAINT picky CHECK (action <> 'run.create') NOT VALID")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,29 +20,17 @@ func TestHistory_Settings(t *testing.T) {
 	}
 	h.tenant.Want(t, 200, "POST", "/v1/chat/completions", harness.JSON(`{"model":"agent/%s","messages":[
 {"role":"user","content":"first question"},{"role":"assistant","content":"a"},{"role":"user","content":"b"}]}`, h.tenant.Agent))
-	wantNoWarning := func(when, got string) {
-		t.Helper()
-		if strings.Contains(got, "PostgreSQL") {
-			t.Errorf("%s: got %s, want no warning", when, got)
-		}
-	}
-	wantNoWarning("without a database", h.setRetention("30d"))
 
-	h.connect()
+	h.connect(noBackfillFlag)
 	h.wantOutput(h.cli("cluster", "status"), "backlog 0, lag 0s", "off, so the copy may lack runs")
-	h.wantOutput(h.setRetention("31d"), "the PostgreSQL copy may lack")
-	put := h.tenant.Want(t, 200, "PUT", "/v1/agents/"+h.tenant.Agent, `{"agent":{"model_ref":"tier:fast","run_retention_ms":86400000}}`)
-	h.wantOutput(string(put.Body), "the PostgreSQL copy may lack")
 	later := harness.NewTenant(t, h.Admin(t, 0), nil)
 	later.Complete(t, "/say new", nil)
-	wantNoWarning("with only copied runs", h.cli("tenants", "update", later.ID, "--run-retention", "30d"))
 
-	h.connect(backfillFlag)
+	h.connect()
 	h.awaitStatus("backfill", "complete")
 	h.awaitSQL("21|t", "SELECT count(*), to_regclass('agentos.run_content') IS NULL FROM agentos.runs")
-	wantNoWarning("with a backfill", h.setRetention("32d"))
 
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.tenant.Want(t, 200, "PUT", "/v1/agents/"+h.tenant.Agent, `{"agent":{"model_ref":"tier:fast","run_retention_ms":1000}}`)
 	h.awaitStoredRuns(1) // the chat has a key for retries, which keeps it for a day
 	h.awaitSQL(19, `SELECT count(*) FROM agentos.run_content WHERE user_id = 'ann' AND labels->>'team' = 'legal'
@@ -53,14 +40,14 @@ func TestHistory_Settings(t *testing.T) {
 	if err := os.WriteFile(h.urlFile, []byte("DATABASE_URL=postgres://agentos@127.0.0.1:1/agentos\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.awaitStatus("last_error.resolved", false)
 	h.wantOutput(h.cli("cluster", "status"), "postgres-url-file must contain a connection string")
 
 	h.db.Query(t, "CREATE DATABASE empty")
 	h.db.Database = "empty"
 	h.urlFile = h.db.URLFile(t)
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.awaitStatus("backfilled_runs", 2)
 	h.awaitSQL(2, "SELECT count(*) FROM agentos.run_content")
 }
@@ -71,7 +58,7 @@ func TestHistory_Settings(t *testing.T) {
 func TestHistory_MixedSettings(t *testing.T) {
 	t.Parallel()
 	h := newHistoryCase(t, 3)
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.awaitStatus("backfill", "complete")
 	h.setRetention("1s")
 
@@ -93,9 +80,9 @@ func TestHistory_MixedSettings(t *testing.T) {
 	h.awaitStoredRuns(1)
 	h.awaitSQL(0, copied)
 	h.wantOutput(h.cli("cluster", "status"),
-		"--postgres-backfill is not set on "+h.Nodes[1].Name, "The leader lacks --postgres-url-file")
+		"--postgres-backfill is off on "+h.Nodes[1].Name, "The leader lacks --postgres-url-file")
 
-	lead(h.Nodes[2], "--postgres-url-file="+h.urlFile)
+	lead(h.Nodes[2], "--postgres-url-file="+h.urlFile, noBackfillFlag)
 	h.awaitStoredRuns(0)
 	h.awaitSQL(1, copied)
 
@@ -112,7 +99,7 @@ func TestHistory_MixedSettings(t *testing.T) {
 // TestHistory_Refusals checks that refused and uncopied runs stay until an operator decides.
 func TestHistory_Refusals(t *testing.T) {
 	h := newHistoryCase(t, 1)
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.awaitStatus("backfill", "complete")
 	h.db.Query(t, "ALTER TABLE agentos.events ADD CONSTRAINT picky CHECK (event::text NOT LIKE '%%poison%%')")
 	retried, released := h.complete("/say poison"), h.complete("/say poison")
@@ -150,7 +137,7 @@ func TestHistory_Refusals(t *testing.T) {
 // TestHistory_Restore restores a cluster twice. Runs, events, usage and audit records stay unique.
 func TestHistory_Restore(t *testing.T) {
 	h := newHistoryCase(t, 1)
-	h.connect(backfillFlag)
+	h.connect()
 	h.awaitStatus("backfill", "complete")
 	key := h.AdminKey(t)
 
@@ -170,7 +157,7 @@ func TestHistory_Restore(t *testing.T) {
 		n := h.Restored(t, fmt.Sprint("stk_restored", runs))
 		agentos(t, "restore", "--from", file, "--data-dir", n.DataDir, "--stack-id", n.Name,
 			"--seal-key-file", filepath.Join(old.DataDir, "trust", "seal.key"))
-		h.connect(backfillFlag, contentFlag)
+		h.connect(contentFlag)
 		n.AwaitReady(t)
 		h.tenant.Client, h.tenant.Root = n.Client(h.tenant.Key), n.Client(key)
 		h.awaitStatus("backfilled_runs", runs)
@@ -191,7 +178,7 @@ func TestHistory_FullDisk(t *testing.T) {
 	disks[0].FillTo(t, clustertest.SmallFloor/2)
 	clustertest.AwaitCreate(t, h.tenant, 503, "on a full disk")
 
-	h.connect(backfillFlag, contentFlag, "--disk-floor=160MiB") // higher, because a restart frees some space
+	h.connect(contentFlag, "--disk-floor=160MiB") // higher, because a restart frees some space
 	clustertest.AwaitCreate(t, h.tenant, 503, "after the restart")
 	h.setRetention("1s")
 	h.awaitStoredRuns(0)
@@ -202,7 +189,7 @@ func TestHistory_FullDisk(t *testing.T) {
 // TestHistory_Customers checks the charges and the secrecy of sold runs, and the guide's SQL that erases a customer.
 func TestHistory_Customers(t *testing.T) {
 	h := newHistoryCase(t, 1)
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.awaitStatus("backfill", "complete")
 	seller := harness.NewSeller(t, h.Admin(t, 0), nil)
 	gone, stays := seller.Customer(t, "tnt_gone"), seller.Customer(t, "tnt_stays")
@@ -240,7 +227,7 @@ func TestHistory_ScaleGuide(t *testing.T) {
 	h.cli(append([]string{"cluster", "file-bucket", "put"}, harness.NewS3(t, &starter).Flags("--s3-")...)...)
 	h.cli("cluster", "file-bucket", "move")
 	h.urlFile = h.db.PooledURLFile(t)
-	h.connect(backfillFlag, contentFlag)
+	h.connect(contentFlag)
 	h.awaitStatus("backfill", "complete")
 	h.setRetention("1s")
 	h.cli("audit", "retention", "--tenant", h.tenant.ID, "--keep", "30d")
@@ -256,7 +243,7 @@ func TestHistory_ScaleGuide(t *testing.T) {
 	}
 
 	cell := harness.NewOrganization(t, suite.Binary(t), &starter, "acme.us")
-	cell.AddNode(t, "stk_us", "--postgres-url-file="+h.urlFile, backfillFlag, contentFlag)
+	cell.AddNode(t, "stk_us", "--postgres-url-file="+h.urlFile, contentFlag)
 	harness.NewTenant(t, cell.Admin(t, 0), nil).Complete(t, "/say three", nil)
 	h.awaitSQL(3, "SELECT count(*) FROM agentos.runs")
 	h.wantOutput(h.guideSQL("scale.md", "Compare the cells."),

@@ -40,8 +40,8 @@ contains one; "agentos webhooks get" shows a webhook's. No file is overwritten.
 				if err := e.add(a, o); err != nil {
 					return fmt.Errorf("%s: %w", o.name, err)
 				}
-				if o.noun != nounAgent && o.all.text("status") == "paused" {
-					a.Say("warning: %s is paused, but status is not exported; it will be active when applied elsewhere", o.name)
+				if o.all.text("paused_because") != "" {
+					a.Say("warning: %s was paused by the node; it will be active when applied elsewhere", o.name)
 				}
 			}
 			if err := e.write(); err != nil {
@@ -108,6 +108,10 @@ func (e *export) add(a *cli.App, o storedObject) error {
 		hasDefault := o.noun == nounRoute && peerSettingsOff().find(m.name) != nil
 		return slices.Contains([]string{"null", `""`, "{}", "false"}, string(m.value)) && !isSchema && !hasDefault
 	})
+	if pausedByPerson(o.noun, o.all) {
+		definition = append(definition, pausedStatus()...)
+	}
+
 	definition, err := rewrite(definition, func(f *field) (err error) {
 		switch text := decoded[string](f.value); {
 		case f.holdsSecret():

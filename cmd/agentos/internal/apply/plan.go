@@ -143,9 +143,15 @@ func (o *object) query() url.Values {
 	return nil
 }
 
+func pausedStatus() members { return members{{"status", json.RawMessage(`"paused"`)}} }
+
 // body returns the body of o's put.
 func (s *session) body(o *object) members {
 	definition := o.definition
+	if o.noun == nounSchedule && o.status == statusPaused { // a new schedule then doesn't start
+		definition = withDefaults(definition, pausedStatus())
+	}
+
 	set := cmp.Or(o.set, s.set)
 	if s.adopt {
 		set = cmp.Or(set, tenancy.Unmanaged)

@@ -43,18 +43,31 @@ func (s *session) checkStatus(ctx context.Context, one *step) error {
 	if o.status == "" {
 		return nil
 	}
-	edited := slices.ContainsFunc(one.Changes, func(c jsondiff.Change) bool { return c.Member != "managed_by" })
-	if one.Action != create && (!edited || o.query() != nil) {
+
+	if one.Action == create && o.noun == nounSchedule {
+		status = o.status
+	}
+	if one.Action != create {
 		stored, err := s.stored(ctx, o.name)
 		if err != nil {
 			return s.about(o, err)
 		}
-		status = stored.text("status")
+
+		edited := slices.ContainsFunc(one.Changes, func(c jsondiff.Change) bool { return c.Member != "managed_by" })
+		if !edited || o.query() != nil || pausedByPerson(o.noun, stored) {
+			status = stored.text("status")
+		}
 	}
+
 	if status != o.status {
 		one.note(fmt.Sprintf("The status %s is ignored in a definition; the %s will be %s.", o.status, o.noun, status))
 	}
 	return nil
+}
+
+// pausedByPerson reports whether an object is a schedule that somebody has paused.
+func pausedByPerson(noun string, object members) bool {
+	return noun == nounSchedule && object.text("status") == statusPaused && object.text("paused_because") == ""
 }
 
 // checkWaitingCalls warns of the waiting calls that lose their tool or their agent.

@@ -14,7 +14,7 @@ func postgresCommand(a *cli.App) *cobra.Command {
 	return cli.Group(
 		&cobra.Command{
 			Use: "postgres", Short: "Retry or release runs that the PostgreSQL copy lacks",
-			Long: `With --postgres-backfill, retention keeps the runs that the database lacks. "agentos cluster status" shows
+			Long: `Retention keeps the runs that the database lacks. "agentos cluster status" shows
 the state of the copy.`,
 			Example: "  agentos cluster postgres retry",
 		},
