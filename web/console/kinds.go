@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +29,7 @@ var (
 		kind:     resourcekind.Of("tool"),
 		empty:    func() any { return new(client.Tool) },
 		Explains: "A tool lets an agent call an HTTP service, a REST API, an MCP server or another agent, or search documents.",
-		Blank:    objectform.NewTool("http"), fields: objectform.Tool, putQuery: url.Values{"keep_secrets": {"true"}},
+		Blank:    objectform.NewTool("http"), fields: objectform.Tool,
 		begin: func(q *request, _ string) string { return definition([]byte(objectform.NewTool(q.query("kind"))), nil) },
 		line:  toolLine, beside: besideTool,
 	}

@@ -2,8 +2,6 @@ package console
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -16,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/targets"
 	"github.com/nexixai/agentos/web/console/internal/ui"
@@ -27,8 +26,7 @@ type objects struct {
 	Page       string // the path of its pages below Root
 	Explains   string // what they are, and how to get one
 	kind       resourcekind.Kind
-	plural     string     // the field of the API's response that holds a list
-	putQuery   url.Values // the parameters of a put
+	plural     string // the field of the API's response that holds a list
 	// writes and tries are the scopes that changing and trying one needs.
 	writes, tries string
 	// Blank is what a new one begins as; "" means that none can be made here.
@@ -192,9 +190,6 @@ func (o *objects) view(q *request, a *client.Answer) (*objectView, error) {
 	v.objectLine, v.Own = o.line(body[o.kind.Noun], v.nonRedacting)
 	v.Own = v.Own && o.Blank != "" && q.rights().May(o.writes)
 	v.Try = o.Hint != "" && q.rights().May(o.tries)
-	for _, name := range a.Ignored() {
-		v.Warnings = append(v.Warnings, strings.TrimPrefix(name, o.kind.Noun+".")+" is an unknown field and was ignored.")
-	}
 	v.ManagedBy = decoded[struct {
 		Set string `json:"managed_by"`
 	}](body[o.kind.Noun]).Set
@@ -203,7 +198,7 @@ func (o *objects) view(q *request, a *client.Answer) (*objectView, error) {
 		without = nil
 	}
 	v.Text = definition(body[o.kind.Noun], without)
-	v.Seen = editionOf(v.Text)
+	v.Overlap = overlapOf(v.Text)
 	if o.beside != nil {
 		if err := o.beside(q, v, body[o.kind.Noun]); err != nil {
 			return nil, err
@@ -249,7 +244,7 @@ func (o *objects) put(q *request) error {
 		return q.redirect(to)
 	}
 	text, wrong := o.edited(q)
-	overlap, wrongID := Overlap{Seen: q.form("seen")}, ""
+	overlap, wrongID := q.overlap(), ""
 	if do := q.form("do"); do == "form" || do == "json" {
 		q.status = http.StatusOK
 		return o.correct(q, &objectView{objectLine: objectLine{ID: objectID}, New: made, Text: text, Overlap: overlap, Wrong: wrong})
@@ -302,7 +297,7 @@ func (o *objects) create(q *request, objectID, text string) (*client.Answer, err
 		return nil, err
 	}
 	a, err := o.store(q, objectID, text, client.Call{IfNoneMatch: "*"})
-	if overtaken(err) {
+	if tenancy.IsChanged(err) {
 		err = o.taken(objectID)
 	}
 	return a, err
@@ -310,14 +305,14 @@ func (o *objects) create(q *request, objectID, text string) (*client.Answer, err
 
 // replace stores an object that exists, unless somebody has changed it since the form began, which overlap then says.
 func (o *objects) replace(q *request, objectID, text string, overlap *Overlap) (a *client.Answer, err error) {
-	err = q.unlessOverlap(overlap, func() (string, string, error) {
+	err = q.unlessOverlap(overlap, text, func() (string, string, error) {
 		v, err := o.read(q, objectID)
 		if err != nil {
 			return "", "", err
 		}
 		return v.Text, v.etag, nil
-	}, func(call client.Call) error {
-		a, err = o.store(q, objectID, text, call)
+	}, func(merged string, call client.Call) error {
+		a, err = o.store(q, objectID, merged, call)
 		return err
 	})
 	return a, err
@@ -325,8 +320,8 @@ func (o *objects) replace(q *request, objectID, text string, overlap *Overlap) (
 
 func (o *objects) store(q *request, objectID, text string, call client.Call) (*client.Answer, error) {
 	return q.api.With(call).Do(q.r.Context(), client.Request{
-		Method: http.MethodPut, Query: o.putQuery,
-		Path: o.kind.Path + "/" + url.PathEscape(objectID), Body: map[string]json.RawMessage{o.kind.Noun: json.RawMessage(text)}, Slow: true,
+		Method: http.MethodPut,
+		Path:   o.kind.Path + "/" + url.PathEscape(objectID), Body: map[string]json.RawMessage{o.kind.Noun: json.RawMessage(text)}, Slow: true,
 	})
 }
 
@@ -343,7 +338,7 @@ func (o *objects) free(q *request, objectID string) error {
 	if err := json.Unmarshal(a.Body, &body); err != nil {
 		return fmt.Errorf("failed to read the %s: %w", o.kind.Noun, err)
 	}
-	if _, own := o.line(body[o.kind.Noun], nil); !own { // an agent of another organisation may have the same id
+	if _, own := o.line(body[o.kind.Noun], nil); !own && o.kind.Noun == "agent" { // another organisation's may have the same id
 		return nil
 	}
 	return o.taken(objectID)
@@ -404,50 +399,3 @@ func (o *objects) Example() string {
 
 // Rows is the height of the field with the definition, in lines.
 func (v *objectView) Rows() int { return min(max(strings.Count(v.Text, "\n")+3, 12), 36) }
-
-// Overlap keeps people from overwriting a definition that somebody else has changed while they were editing it. Each form says which edition
-// it began with; if that isn't the current one any more, the page shows both, and the next attempt counts.
-type Overlap struct {
-	Seen     string // the edition that the form began with
-	Happened bool
-	Theirs   string // the definition as it is now; "" if it was deleted
-}
-
-// editionOf names a definition as a page has shown it.
-func editionOf(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:12])
-}
-
-// unlessOverlap saves a definition, unless it isn't any more as the form knows it: then o shows what it is. current returns the definition and
-// its ETag, by which the node refuses to save if somebody is faster even now.
-func (q *request) unlessOverlap(o *Overlap, current func() (text, etag string, err error), save func(client.Call) error) error {
-	o.Seen = q.form("seen")
-	for try := 0; ; try++ {
-		var call client.Call
-		if o.Seen != "" {
-			text, etag, err := current()
-			if err != nil && !fault.Is(err, fault.NotFound) {
-				return err
-			}
-			if now := editionOf(text); now != o.Seen {
-				*o = Overlap{Seen: now, Happened: true, Theirs: text}
-				q.status = http.StatusConflict
-				return nil
-			}
-			call.IfMatch = etag
-		}
-		if err := save(call); !overtaken(err) || try == 2 {
-			return err
-		}
-	}
-}
-
-// overtaken reports whether a change was refused because somebody else was faster.
-func overtaken(err error) bool {
-	if !fault.Is(err, fault.Conflict) {
-		return false
-	}
-	field := fault.Of(err).Details["field"]
-	return field == "If-Match" || field == "If-None-Match"
-}

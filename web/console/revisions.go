@@ -3,10 +3,13 @@ package console
 import (
 	"fmt"
 	"net/url"
+	"strconv"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/jsondiff"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -72,6 +75,26 @@ func differences(before, after *client.Agent) []jsondiff.Change {
 	return jsondiff.Compare(value(before), value(after), agents.omitted())
 }
 
+// revertIfUnchanged reverts an agent, unless the agent has a revision that the page hasn't shown.
+func (q *request) revertIfUnchanged(agentID string, revision int64, answer *client.Answer) (*client.Agent, error) {
+	changed := fault.New(fault.Conflict,
+		"Another user changed this definition while you were reading. Nothing is saved yet; check the changes again.")
+
+	current, err := q.api.With(client.Call{Answer: answer, Consistency: client.Linearizable}).GetAgent(q.r.Context(), agentID)
+	if err != nil {
+		return nil, err
+	}
+	if seen := q.form("seen"); seen != "" && seen != strconv.FormatInt(current.Revision, 10) {
+		return nil, changed
+	}
+
+	reverted, err := q.api.With(client.Call{Answer: answer, IfMatch: answer.ETag()}).RevertAgent(q.r.Context(), agentID, revision)
+	if tenancy.IsChanged(err) {
+		return nil, changed
+	}
+	return reverted, err
+}
+
 // revertAgent stores a former revision as the next one.
 func (q *request) revertAgent() error {
 	agentID := q.r.PathValue("id")
@@ -80,8 +103,9 @@ func (q *request) revertAgent() error {
 	if err != nil {
 		return err
 	}
+
 	var answer client.Answer
-	a, err := q.api.With(client.Call{Answer: &answer}).RevertAgent(q.r.Context(), agentID, int64(to))
+	a, err := q.revertIfUnchanged(agentID, int64(to), &answer)
 	if err != nil {
 		return q.again(err, here, (*request).listRevisions)
 	}

@@ -63,13 +63,13 @@ func (q *request) partForms(t *client.Tenant, refused *partForm) ([]*partForm, e
 		if err != nil {
 			return nil, err
 		}
-		f := &partForm{tenantPart: p, Text: text, Overlap: Overlap{Seen: editionOf(text)}}
+		f := &partForm{tenantPart: p, Text: text, Overlap: overlapOf(text)}
 		switch {
 		case q.form("do") != p.Name || q.done != nil:
 		case refused != nil:
 			f = refused
 		default:
-			f.Text, f.Seen = q.written(p), q.form("seen")
+			f.Text, f.Overlap = q.written(p), q.overlap()
 		}
 		all = append(all, f)
 	}
@@ -93,19 +93,19 @@ func (q *request) written(p *tenantPart) string {
 // savePart saves the part that the form is about. If that isn't possible as it was written, it returns the form with the reason.
 func (q *request) savePart(tenantID string) (*partForm, error) {
 	p := tenantParts[slices.IndexFunc(tenantParts, func(p *tenantPart) bool { return p.Name == q.form("do") })]
-	f := &partForm{tenantPart: p, Text: q.written(p), Overlap: Overlap{Seen: q.form("seen")}}
+	f := &partForm{tenantPart: p, Text: q.written(p), Overlap: q.overlap()}
 	if f.Wrong = unreadable(f.Text, p.noun, p.empty()); f.Wrong != nil {
 		return f, nil
 	}
-	err := q.unlessOverlap(&f.Overlap, func() (text, etag string, err error) {
+	err := q.unlessOverlap(&f.Overlap, f.Text, func() (text, etag string, err error) {
 		var a client.Answer
 		t, err := q.api.With(client.Call{Answer: &a}).GetTenant(q.r.Context(), tenantID)
 		if err == nil {
 			text, err = p.text(t)
 		}
 		return text, a.ETag(), err
-	}, func(call client.Call) error {
-		r := p.save(json.RawMessage(f.Text))
+	}, func(merged string, call client.Call) error {
+		r := p.save(json.RawMessage(merged))
 		r.Path = "/v1/admin/tenants/" + url.PathEscape(tenantID) + r.Path
 		_, err := q.api.With(call).Do(q.r.Context(), r)
 		return err

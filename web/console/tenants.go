@@ -19,13 +19,13 @@ const day = 24 * time.Hour
 
 // tenantsView is the view of tenants.html.
 type tenantsView struct {
-	Tenants     []tenantLine
-	Storage     *client.RunStorage // nil if the node doesn't know it
-	Deletions   []client.TenantDeletion
-	First, Next string // the addresses of other pages of the list
-	Plans       []string
-	ID, Name    string // of a new tenant, as somebody has written them
-	Once        string // the idempotency key of the form
+	Tenants        []tenantLine
+	Storage        *client.RunStorage // nil if the node doesn't know it
+	Deletions      []client.TenantDeletion
+	First, Next    string // the addresses of other pages of the list
+	Plans          []string
+	ID, Name, Plan string // of a new tenant, as somebody has written them
+	Once           string // the idempotency key of the form
 }
 
 // tenantLine is a tenant as the pages show it.
@@ -90,7 +90,10 @@ func (q *request) listTenants() error {
 	if err != nil {
 		return err
 	}
-	v := tenantsView{Plans: []string{"demo", "standard", "enterprise"}, ID: q.form("id"), Name: q.form("name"), Once: id.New(id.Idempotency)}
+	v := tenantsView{
+		Plans: []string{"demo", "standard", "enterprise"}, ID: q.form("id"), Name: q.form("name"), Plan: q.form("plan"),
+		Once: id.New(id.Idempotency),
+	}
 	var of map[string]int64
 	v.Storage, of = q.runStorage()
 	for _, t := range page.Items {

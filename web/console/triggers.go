@@ -36,7 +36,7 @@ func (v *objectView) showTrigger(q *request, s client.Schedule) {
 	s.Event = &event
 
 	v.Text = definition(rawjson.MustMarshal(s), append(v.omitted(), "cron", "timezone", "overlap", "catch_up_ms"))
-	v.Seen = editionOf(v.Text)
+	v.Overlap = overlapOf(v.Text)
 	v.Own = v.Own && q.rights().May("tenants:admin")
 }
 

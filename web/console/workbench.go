@@ -193,7 +193,7 @@ func (q *request) draft() (*workbenchView, error) {
 	if edited {
 		text := strings.ReplaceAll(q.form("text"), "\r\n", "\n")
 		w.Unsaved = v.Text == "" || text != v.Text
-		v.Text, v.Seen, v.Own = text, q.form("seen"), true
+		v.Text, v.Overlap, v.Own = text, q.overlap(), true
 	}
 	return w, nil
 }

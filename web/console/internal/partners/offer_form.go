@@ -59,6 +59,7 @@ func (d *draft) request() client.NewOffer {
 		TenantID: d.TenantID, AgentID: d.AgentID, Organization: d.Organization, PartnerTenantID: d.PartnerTenantID,
 		CustomerID: d.CustomerID, Terms: new(client.Terms(d.Terms)), Budget: d.Budget.ofGrant(), Journal: d.Journal,
 		Stream: &d.Stream, ShareMemory: d.ShareMemory, KeepGrant: d.KeepGrant, FollowRetention: &d.FollowRetention,
+		Explicit: client.OfferFields{Terms: true},
 	}
 }
 

@@ -137,6 +137,7 @@ func editBudget(q *ui.Request) error {
 	return ui.Form(q, p, stored, func(l limits) error {
 		grant.Quotas = &client.GrantQuotas{
 			Budget: l.Budget.ofGrant(), MaxRunCostUSD: l.MaxRunCostUSD, MaxConcurrentRuns: l.MaxConcurrentRuns,
+			Explicit: client.GrantQuotaFields{Budget: true, MaxRunCostUSD: true, MaxConcurrentRuns: true},
 		}
 		if _, err := q.API.With(client.Call{IfMatch: read.ETag()}).PutExports(q.Context(), peering.ID, peering.Exports); err != nil {
 			return err
