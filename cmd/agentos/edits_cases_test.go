@@ -87,7 +87,7 @@ func runEdits() []editCase {
 	route := editCase{
 		command: "routes put", object: "rte_edited", role: cli.RoleTenantAdmin,
 		store: []string{"routes put rte_edited --file $DIR/route.yaml"}, show: []string{"routes get rte_edited"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--agent agt_y", "agent_id=agt_y", "-agent_id"},
 			{"--to globex --to local=0", "targets.1.weight=0", "!must be ORG"},
 			{"--weight globex=5", "targets.0.weight=5", "!must be ORG"},
@@ -117,7 +117,7 @@ func runEdits() []editCase {
 	return []editCase{route, set, {
 		command: "schedules put", object: "sch_timed", role: cli.RoleTenantAdmin,
 		store: []string{"schedules put sch_timed --file $DIR/schedule.yaml"}, show: []string{"schedules get sch_timed"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--cron @daily", "cron=@daily", "!requires --cron"},
 			{"--max-cost 2", "max_cost_usd=2", "-max_cost_usd"},
 			{"--agent agt_acme_editor_v1", "agent_id=agt_acme_editor_v1", "!requires --agent"},
@@ -133,7 +133,7 @@ func runEdits() []editCase {
 	}, {
 		command: "schedules put", object: "sch_trigger", role: cli.RoleTenantAdmin,
 		store: []string{"schedules put sch_trigger --file $DIR/trigger.yaml"}, show: []string{"schedules get sch_trigger"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--text New", "input.text=New", "-input.text"},
 			{"--when $DIR/schema.json", "when", "-when"},
 			{"--verify github", "verify=github -header", "!requires --cron"},
@@ -148,7 +148,7 @@ func runEdits() []editCase {
 		command: "webhooks put", object: "whk_edited", role: cli.RoleTenantAdmin,
 		store: []string{"webhooks put whk_edited --url $TOKEN --event failed --agent agt_x --label '' --label a=b"},
 		show:  []string{"webhooks get whk_edited"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--url $OTHER_TOKEN", "url=$OTHER_TOKEN", "!requires --url"},
 			{"--event waiting", `events=["agentos.run.waiting"]`, "events"},
 			{"--agent agt_y", `agent_ids=["agt_y"]`, "-agent_ids"},
@@ -157,7 +157,7 @@ func runEdits() []editCase {
 	}, {
 		command: "memory put", object: "notes edited", role: cli.RoleUser,
 		store: []string{`memory put notes edited --value 1 --metadata {"a":"b"}`}, show: []string{"memory get notes edited"},
-		edits: []edit{{"--value 2", "value=2", "!valid JSON"}, {`--metadata {"a":"c"}`, "metadata.a=c", "-metadata"}},
+		edits: []flagEdit{{"--value 2", "value=2", "!valid JSON"}, {`--metadata {"a":"c"}`, "metadata.a=c", "-metadata"}},
 	}}
 }
 
@@ -166,7 +166,7 @@ func toolEdits() []editCase {
 		imports = " --openapi $DIR/shop.yaml"
 		shop    = "tools add shop --url $TOKEN --description Stored --timeout 9s --response-header Location" + imports
 	)
-	fromFile := func(name string, edits ...edit) editCase {
+	fromFile := func(name string, edits ...flagEdit) editCase {
 		return editCase{
 			command: "tools add", object: name, role: cli.RoleTenantAdmin, edits: edits,
 			store: []string{"tools put tool." + name + " --file $DIR/" + name + ".yaml"}, show: []string{"tools get tool." + name},
@@ -175,44 +175,44 @@ func toolEdits() []editCase {
 
 	return []editCase{
 		fromFile("mcp",
-			edit{"--description New", "tool.description=New", "-tool.description"},
-			edit{"--timeout 1m", "timeout_ms=60000", "-timeout_ms"},
-			edit{"--timeout-ms 5", "timeout_ms=5", "-timeout_ms"},
-			edit{"--header-file $DIR/fresh.headers", "-X-Key X-Fresh", "-headers"},
-			edit{"--mcp $OTHER_MCP", "!--header-file", "!--header-file"},
-			edit{"--mcp $OTHER_MCP --header-file ''", "url=$OTHER_MCP -headers", ""},
-			edit{"--queue office", "!--header-file", "same"},
-			edit{"--approval never", "approval -auto_approve -separate_approver", "approval -auto_approve -separate_approver"},
-			edit{`--auto-approve {"required":["owner"]}`, "auto_approve", "-auto_approve"},
-			edit{"--separate-approver=false", "-separate_approver", ""},
-			edit{"--send-caller=false", "-send_caller", ""},
-			edit{"--bind customer=user_id", "bind.customer=user_id", "-bind"},
-			edit{"--bind owner=", "-bind.owner", ""},
-			edit{"--idempotent=false", "tool.idempotent=false", ""},
-			edit{"--retry-for 1m", "retry_for_ms=60000", "-retry_for_ms"},
-			edit{"--history", "!requires --agent", ""},
+			flagEdit{"--description New", "tool.description=New", "-tool.description"},
+			flagEdit{"--timeout 1m", "timeout_ms=60000", "-timeout_ms"},
+			flagEdit{"--timeout-ms 5", "timeout_ms=5", "-timeout_ms"},
+			flagEdit{"--header-file $DIR/fresh.headers", "-X-Key X-Fresh", "-headers"},
+			flagEdit{"--mcp $OTHER_MCP", "!--header-file", "!--header-file"},
+			flagEdit{"--mcp $OTHER_MCP --header-file ''", "url=$OTHER_MCP -headers", ""},
+			flagEdit{"--queue office", "!--header-file", "same"},
+			flagEdit{"--approval never", "approval -auto_approve -separate_approver", "approval -auto_approve -separate_approver"},
+			flagEdit{`--auto-approve {"required":["owner"]}`, "auto_approve", "-auto_approve"},
+			flagEdit{"--separate-approver=false", "-separate_approver", ""},
+			flagEdit{"--send-caller=false", "-send_caller", ""},
+			flagEdit{"--bind customer=user_id", "bind.customer=user_id", "-bind"},
+			flagEdit{"--bind owner=", "-bind.owner", ""},
+			flagEdit{"--idempotent=false", "tool.idempotent=false", ""},
+			flagEdit{"--retry-for 1m", "retry_for_ms=60000", "-retry_for_ms"},
+			flagEdit{"--history", "!requires --agent", ""},
 		),
 		fromFile("login",
-			edit{"--oauth-client-id you", "client_id=you", "-client_id"},
-			edit{"--oauth-scope b", `scopes=["b"]`, "-scopes"},
-			edit{"--oauth personal", "grant=personal left_out", "-oauth -left_out offers"},
-			edit{"--oauth-client-secret-file $DIR/fresh", "client_secret", "same"},
-			edit{"--oauth-private-key-file $DIR/client.pem", "private_key", "same"},
-			edit{"--oauth-issuer $OTHER_TOKEN", "issuer", "-issuer"},
-			edit{"--oauth-prompt login", "prompt=login", "-prompt"},
+			flagEdit{"--oauth-client-id you", "client_id=you", "-client_id"},
+			flagEdit{"--oauth-scope b", `scopes=["b"]`, "-scopes"},
+			flagEdit{"--oauth personal", "grant=personal left_out", "-oauth -left_out offers"},
+			flagEdit{"--oauth-client-secret-file $DIR/fresh", "client_secret", "same"},
+			flagEdit{"--oauth-private-key-file $DIR/client.pem", "private_key", "same"},
+			flagEdit{"--oauth-issuer $OTHER_TOKEN", "issuer", "-issuer"},
+			flagEdit{"--oauth-prompt login", "prompt=login", "-prompt"},
 		),
 		fromFile("agent_tool",
-			edit{"--agent agt_y", "agent_id=agt_y", "!agent_id"},
-			edit{"--history=false", "-history", ""},
-			edit{"--organization acme", "organization=acme", "-organization"},
-			edit{"--files", "files=true", ""},
-			edit{"--no-files=false", "files=true", ""},
-			edit{"--output-schema $DIR/schema.json", "output_schema.required", "-output_schema"},
+			flagEdit{"--agent agt_y", "agent_id=agt_y", "!agent_id"},
+			flagEdit{"--history=false", "-history", ""},
+			flagEdit{"--organization acme", "organization=acme", "-organization"},
+			flagEdit{"--files", "files=true", ""},
+			flagEdit{"--no-files=false", "files=true", ""},
+			flagEdit{"--output-schema $DIR/schema.json", "output_schema.required", "-output_schema"},
 		),
 		{
 			command: "tools add", object: "shop", role: cli.RoleTenantAdmin,
 			store: []string{"-tools delete tool.shop", shop}, show: []string{"tools get tool.shop"},
-			edits: []edit{
+			edits: []flagEdit{
 				{"--url $OTHER_TOKEN", "url=$OTHER_TOKEN", "!url"},
 				{"--unchecked-body", "unchecked_body=true", ""},
 				{"--response-header ETag", `response_headers=["ETag"]`, "-response_headers"},
@@ -229,7 +229,7 @@ func toolEdits() []editCase {
 			command: "tools add", object: "paid", role: cli.RoleTenantAdmin,
 			store: []string{"tools add paid --description Stored --url $TOKEN --header-file $DIR/stored.headers" + storedOAuth + imports},
 			show:  []string{"tools get tool.paid"},
-			edits: []edit{
+			edits: []flagEdit{
 				{"--description New", "tool.description=New", ""},
 				{"--timeout 1m", "timeout_ms=60000", "-timeout_ms"},
 				{imports, "same", ""},
@@ -257,7 +257,7 @@ func connectEdits() []editCase {
 			connect + " --oauth-issuer '' --allow-host ''", "agents put agt_edited --file $DIR/agent.yaml", "agents connect agt_edited",
 		},
 		show:  []string{"agents get agt_edited", "tools get tool.edited"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--header-file $DIR/fresh.headers", "-X-Key X-Fresh", "-headers"},
 			{"--per-call 2", "per_call_usd=2", "-per_call_usd"},
 			{"--a2a $OTHER_A2A", "!again", "!--a2a is required"},
@@ -294,7 +294,7 @@ func modelEdits() []editCase {
 
 	return []editCase{{
 		command: "models put", object: "own", role: cli.RolePlatformAdmin, store: []string{backend}, show: []string{"models get own"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--region us", "region=us", "-region"},
 			{"--exclusive=false", "-exclusive", ""},
 			{"--key-file $DIR/fresh", "same", "key=none"},
@@ -308,7 +308,7 @@ func modelEdits() []editCase {
 	}, {
 		command: "models tier", object: "fast", role: cli.RolePlatformAdmin,
 		store: []string{backend, "models tier fast own/one --canary own/two --percent 5 --by agent"}, show: []string{"models tier"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--percent 9", "percent=9", "!percent"},
 			{"--canary own/three", "canary.model=own/three", "-canary"},
 			{"--by tenant", "by=tenant", "by=tenant"},
@@ -319,7 +319,7 @@ func modelEdits() []editCase {
 		command: "budgets put", object: "edited", role: cli.RoleTenantAdmin,
 		store: []string{"budgets put edited --per principal --id ann --budget 5/day --lower-cap=false --max-runs 5"},
 		show:  []string{"budgets get edited"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--budget 9/month", "max_cost_usd=9 window=month", "max_cost_usd=0 window=none lower_cap"},
 			{"--max-runs 9", "max_concurrent_runs=9", "-max_concurrent_runs"},
 			{"--per buyer", "per=buyer", "!requires --per"},
@@ -330,7 +330,7 @@ func modelEdits() []editCase {
 }
 
 func tradeEdits() []editCase {
-	grant := []edit{
+	grant := []flagEdit{
 		{"--max-runs 3", "max_concurrent_runs=3", "-max_concurrent_runs"},
 		{"--budget 5/month", "max_cost_usd=5 window=month", "-budget"},
 		{"--scopes runs:read", `scopes=["runs:read"]`, "scopes"},
@@ -354,7 +354,7 @@ func tradeEdits() []editCase {
 		command: "peerings exports", object: "globex --tenant tnt_a=tnt_demo", role: cli.RolePlatformAdmin,
 		store: storeGrants, show: []string{"grants list"},
 		edits: append(slices.Clone(grant),
-			edit{"--add-scope runs:cancel", "scopes", "same"}, edit{"--tenant tnt_demo", "same", "!invalid --tenant"}),
+			flagEdit{"--add-scope runs:cancel", "scopes", "same"}, flagEdit{"--tenant tnt_demo", "same", "!invalid --tenant"}),
 	}, {
 		command: "offers put", object: offer, role: cli.RolePlatformAdmin,
 		store: []string{
@@ -363,7 +363,7 @@ func tradeEdits() []editCase {
 				" --pseudonymous --follow-retention --fixed-schema --budget 90/day --lower-cap=false --max-run-cost 4",
 		},
 		show: []string{"offers list --own", "grants get tnt_smith"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--repeatable=false", "repeatable", ""},
 			{"--cap 2", "cap_usd=2", "cap_usd=1.02"},
 			{"--per-run 0.05 --per-million-in 3 --per-million-out 15", "per_run_usd=0.05", "!--per-million-in 3"},
@@ -389,7 +389,7 @@ func tradeEdits() []editCase {
 		store: []string{"-routes delete rte_globex_agt_globex_translator_v1", "offers use " + use +
 			" --as-tool tool.bought --files --history --on-failure avoid --ruleset pol_default --max-class public --require-receipts"},
 		show: []string{"routes get rte_globex_agt_globex_translator_v1", "tools get tool.bought"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--max-class internal", "max_data_classification=internal", "max_data_classification=restricted"},
 			{"--on-failure none", "on_failure=none", "on_failure=none"},
 			{"--as-tool tool.bought", "same", "same"},
@@ -410,7 +410,7 @@ func tradeEdits() []editCase {
 func clusterEdits() []editCase {
 	const bucket = " --s3-endpoint $S3 --s3-region eu --s3-bucket one --s3-prefix a/ --s3-access-key me --s3-secret-file $DIR/stored" +
 		" --s3-session-token-file $DIR/stored --s3-encryption aws:kms --s3-kms-key k"
-	bucketEdits := []edit{
+	bucketEdits := []flagEdit{
 		{"--s3-region us", "region=us", "region=us-east-1"},
 		{"--s3-kms-key l", "kms_key_id=l", "-kms_key_id"},
 		{"--s3-endpoint $OTHER_S3", "!secret_access_key", "!endpoint"},
@@ -427,7 +427,7 @@ func clusterEdits() []editCase {
 	return []editCase{{
 		command: "cluster file-bucket put", role: cli.RolePlatformAdmin,
 		store: []string{"cluster file-bucket put --grace-period 1h" + bucket}, show: []string{"cluster file-bucket get"},
-		edits: append(slices.Clone(bucketEdits), edit{"--grace-period 2h", "grace_period_seconds=7200", "grace_period_seconds=604800"}),
+		edits: append(slices.Clone(bucketEdits), flagEdit{"--grace-period 2h", "grace_period_seconds=7200", "grace_period_seconds=604800"}),
 	}, {
 		command: "backup targets put", object: "offsite", role: cli.RolePlatformAdmin,
 		store: []string{"backup targets put offsite --keep-last 30" + bucket}, show: []string{"backup targets get offsite"},
@@ -436,7 +436,7 @@ func clusterEdits() []editCase {
 		command: "backup targets put", object: "nightly", role: cli.RolePlatformAdmin,
 		store: []string{"backup targets put nightly --dir $DIR/backups --every 48h --at 02:30 --keep-last 30 --keep-days 90 --incremental"},
 		show:  []string{"backup targets get nightly"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--at 03:00", "at=03:00", "at=00:00"},
 			{"--keep-last 20", "keep_last=20", "keep_last"},
 			{"--keep-days 80", "keep_days=80", "keep_days"},
@@ -447,7 +447,7 @@ func clusterEdits() []editCase {
 	}, {
 		command: "tenants update", object: "tnt_isolation", role: cli.RolePlatformAdmin,
 		store: []string{"tenants update tnt_isolation --name Stored --run-retention 90d"}, show: []string{"tenants get tnt_isolation"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--name New", "name=New", "!name"},
 			{"--run-retention 30d", "run_retention_ms=2592000000", "-run_retention_ms"},
 			{"--run-retention 1m", "!--yes-really", ""},
@@ -456,13 +456,13 @@ func clusterEdits() []editCase {
 	}, {
 		command: "audit retention", object: "--tenant tnt_isolation", role: cli.RolePlatformAdmin,
 		store: []string{"audit retention --tenant tnt_isolation --keep 90d"}, show: []string{"audit retention --tenant tnt_isolation"},
-		edits: []edit{{"--keep 30d", "retention_ms=2592000000", "-retention_ms"}},
+		edits: []flagEdit{{"--keep 30d", "retention_ms=2592000000", "-retention_ms"}},
 	}, {
 		command: "contexts put", object: "edited", role: cli.RolePlatformAdmin,
 		store: []string{"contexts put edited --api-url $TOKEN --key-file $DIR/stored --ca-file $DIR/ca.pem --tenant tnt_a" +
 			" --admin-url $TOKEN --admin-key-file $DIR/stored"},
 		show: []string{"contexts get edited"},
-		edits: []edit{
+		edits: []flagEdit{
 			{"--admin-url $MCP", "admin_url", "-admin_url"},
 			{"--admin-key-file $DIR/fresh", "admin_key_file", "-admin_key_file"},
 			{"--tenant tnt_b", "tenant", "-tenant"},

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 // editCase is an object with every field set, and the edits that one command makes to it.
@@ -24,15 +25,15 @@ type editCase struct {
 	// store are the command lines that store the object, and show those that print it.
 	store, show []string
 	// edits begins with two that change different fields, unless the command writes to no node.
-	edits []edit
+	edits []flagEdit
 }
 
-// edit is a flag with its value, and its effects with that value and with an empty one. An effect is
+// flagEdit is a flag with its value, and its effects with that value and with an empty one. An effect is
 // "!TEXT" for a refusal that says TEXT, or else it lists all that changes: FIELD, FIELD=VALUE, or -FIELD
 // for a field that is removed. FIELD is a part of a dotted path. "same" changes nothing, and "" isn't tried.
-type edit struct{ flags, effect, ifEmpty string }
+type flagEdit struct{ flags, effect, ifEmpty string }
 
-func (e edit) flag() string {
+func (e flagEdit) flag() string {
 	name, _, _ := strings.Cut(strings.Fields(e.flags)[0], "=")
 	return strings.TrimPrefix(name, "--")
 }
@@ -55,7 +56,7 @@ func TestEdits_Coverage(t *testing.T) {
 		editsNothing := slices.Contains(nonEditingVerbs(), cmd.Name()) || cmd.HasSubCommands()
 
 		if !tried[name] && !replaces {
-			if !editsNothing || cmd.Annotations[cli.EditAnnotation] != "" {
+			if !editsNothing || cmd.Annotations[edit.Annotation] != "" {
 				t.Errorf("%s must be in editCases, replacingCommands or nonEditingVerbs", name)
 			}
 			return
@@ -133,7 +134,7 @@ func (e editor) checkEdit(t *testing.T, c *editCase, flags, effect string) {
 // checkEffect compares the fields that have changed with those that an effect lists.
 func (e editor) checkEffect(t *testing.T, flags, effect string, before, after map[string]string) {
 	t.Helper()
-	changed := slices.Sorted(maps.Keys(cli.Merged(before, after)))
+	changed := slices.Sorted(maps.Keys(edit.Merged(before, after)))
 	changed = slices.DeleteFunc(changed, func(path string) bool { return before[path] == after[path] })
 	unexpected := slices.Clone(changed)
 

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -89,7 +90,7 @@ Its messages cause no tool call, so add a request that does with --check-message
 	f.BoolVar(&o.check, "check", false, "then send the agent up to five messages as buyers would, and recommend options")
 	f.StringVar(&o.checkMessage, "check-message", "", "also send this `TEXT`, such as a request that uses a tool; implies --check")
 	o.oauth.registerClientCredentials(cmd)
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 // read checks the flags, and reads the files that they name.
@@ -132,26 +133,26 @@ func (o *connectFlags) changeTool(cmd *cobra.Command, stored *client.Tool) (*cli
 	if v.Card != nil && v.Description == cardtext.ForTool(v.Card.Description, v.Card.Skills) {
 		v.Description = "" // it follows the card
 	}
-	if stored == nil || cli.Given(cmd, "failed-is-crash") { // false is sent too
-		v.Config = cli.WithMember(v.Config, "failed_is_crash", rawjson.MustMarshal(o.config.FailedIsCrash))
+	if stored == nil || edit.Given(cmd, "failed-is-crash") { // false is sent too
+		v.Config = edit.WithMember(v.Config, "failed_is_crash", rawjson.MustMarshal(o.config.FailedIsCrash))
 	}
 
 	config := &v.Config
-	cli.SetMember(cmd, "a2a", config, "url", o.config.URL)
-	cli.SetMember(cmd, "max-class", config, "max_data_classification", o.config.MaxDataClassification)
-	cli.SetMember(cmd, "region", config, "region", o.config.Region)
-	cli.SetMember(cmd, "per-call", config, "per_call_usd", o.config.PerCallUSD)
-	cli.SetMember(cmd, "stateless", config, "stateless", o.config.Stateless)
-	cli.SetMember(cmd, "repeat-message", config, "repeat_message", o.config.RepeatMessage)
-	cli.SetMember(cmd, "share-memory", config, "share_memory", o.config.ShareMemory)
-	cli.SetMember(cmd, "card-key", config, "card_key", o.config.CardKey)
-	cli.SetMember(cmd, "allow-host", config, "allowed_hosts", o.config.AllowedHosts)
-	cli.SetMember(cmd, "timeout", config, "timeout_ms", o.timeout.Milliseconds())
+	edit.SetMember(cmd, "a2a", config, "url", o.config.URL)
+	edit.SetMember(cmd, "max-class", config, "max_data_classification", o.config.MaxDataClassification)
+	edit.SetMember(cmd, "region", config, "region", o.config.Region)
+	edit.SetMember(cmd, "per-call", config, "per_call_usd", o.config.PerCallUSD)
+	edit.SetMember(cmd, "stateless", config, "stateless", o.config.Stateless)
+	edit.SetMember(cmd, "repeat-message", config, "repeat_message", o.config.RepeatMessage)
+	edit.SetMember(cmd, "share-memory", config, "share_memory", o.config.ShareMemory)
+	edit.SetMember(cmd, "card-key", config, "card_key", o.config.CardKey)
+	edit.SetMember(cmd, "allow-host", config, "allowed_hosts", o.config.AllowedHosts)
+	edit.SetMember(cmd, "timeout", config, "timeout_ms", o.timeout.Milliseconds())
 
 	switch {
-	case cli.Member[string](v.Config, "url") == "":
+	case edit.Member[string](v.Config, "url") == "":
 		return nil, cli.UsageError("--a2a is required: specify the agent's URL")
-	case cli.Member[string](v.Config, "max_data_classification") == "":
+	case edit.Member[string](v.Config, "max_data_classification") == "":
 		return nil, cli.UsageError("--max-class is required: specify the highest data class that the agent may receive (public, " +
 			"internal, confidential or restricted)")
 	}
@@ -211,7 +212,7 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 		return err
 	}
 
-	v, err := cli.Edit(c, read, func(conditional *client.Client, existing *client.Agent) (*client.Agent, error) {
+	v, err := edit.Object(c, read, func(conditional *client.Client, existing *client.Agent) (*client.Agent, error) {
 		v := cmp.Or(existing, &client.Agent{OnlyTool: toolID})
 		if stored.Card != nil {
 			v.Name = cmp.Or(v.Name, stored.Card.Name)
@@ -221,7 +222,7 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 			v.Description = agentDescription(stored)
 		}
 
-		if existing == nil || cli.Given(cmd, "max-wait") {
+		if existing == nil || edit.Given(cmd, "max-wait") {
 			if err := o.applyWait(v); err != nil {
 				return nil, err
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/documents"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -91,14 +92,14 @@ func memoryPutCommand(a *cli.App) *cobra.Command {
   agentos memory put kv answer --value 42`,
 		Args: cli.ExactArgs(2, "a namespace and a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !cli.Given(cmd, "value", "metadata") {
+			if !edit.Given(cmd, "value", "metadata") {
 				return errNoValue(cmd)
 			}
 			text, err := a.ReadText(value)
 			if err != nil {
 				return err
 			}
-			if cli.Given(cmd, "value") && !json.Valid([]byte(text)) {
+			if edit.Given(cmd, "value") && !json.Valid([]byte(text)) {
 				return cli.UsageError("--value must be valid JSON; put strings in quotes: --value '\"text\"'")
 			}
 			var about map[string]any
@@ -116,7 +117,7 @@ func memoryPutCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&value, "value", "", "any JSON; - reads standard input")
 	cmd.Flags().StringVar(&metadata, "metadata", "", "JSON object that searches can filter by")
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 func errNoValue(cmd *cobra.Command) error {
@@ -126,7 +127,7 @@ func errNoValue(cmd *cobra.Command) error {
 // editMemory stores the parts of given that the flags name.
 func editMemory(cmd *cobra.Command, c *cli.Conn, given client.Memory) (*client.Memory, error) {
 	ctx := cmd.Context()
-	if cli.Given(cmd, "value") && cli.Given(cmd, "metadata") { // nothing stays
+	if edit.Given(cmd, "value") && edit.Given(cmd, "metadata") { // nothing stays
 		return c.PutMemory(ctx, given.Namespace, given.Key, given.Value, given.Metadata)
 	}
 
@@ -138,10 +139,10 @@ func editMemory(cmd *cobra.Command, c *cli.Conn, given client.Memory) (*client.M
 		return stored, err
 	}
 
-	return cli.Edit(c, read, func(conditional *client.Client, stored *client.Memory) (*client.Memory, error) {
+	return edit.Object(c, read, func(conditional *client.Client, stored *client.Memory) (*client.Memory, error) {
 		m := cmp.Or(stored, new(client.Memory))
-		cli.Set(cmd, "value", &m.Value, given.Value)
-		cli.Set(cmd, "metadata", &m.Metadata, given.Metadata)
+		edit.Set(cmd, "value", &m.Value, given.Value)
+		edit.Set(cmd, "metadata", &m.Metadata, given.Metadata)
 		if m.Value == nil {
 			return nil, errNoValue(cmd)
 		}

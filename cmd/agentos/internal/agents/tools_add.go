@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -72,7 +73,7 @@ organisation. If a peer may execute the calls, it does so only with --files.`,
 	o.agent.register(cmd)
 	o.oauth.register(cmd)
 	o.api.register(cmd)
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 func (o *addFlags) run(a *cli.App, cmd *cobra.Command, name string) error {
@@ -133,11 +134,11 @@ func serverFailed(err error) bool {
 
 // read checks the flags, and reads the files that they name.
 func (o *addFlags) read(a *cli.App, cmd *cobra.Command, toolID string) (err error) {
-	if cli.Given(cmd, "timeout") {
-		if o.timeout < time.Millisecond && !cli.Emptied(cmd, "timeout") {
+	if edit.Given(cmd, "timeout") {
+		if o.timeout < time.Millisecond && !edit.Emptied(cmd, "timeout") {
 			return cli.UsageError("--timeout must be at least 1ms")
 		}
-		if cli.Given(cmd, "timeout-ms") {
+		if edit.Given(cmd, "timeout-ms") {
 			return cli.UsageError("--timeout can't be used with --timeout-ms")
 		}
 	}
@@ -184,7 +185,7 @@ func (o *addFlags) kind(stored *client.Tool) string {
 
 // checkKind refuses the flags that belong to other kinds of tools.
 func checkKind(cmd *cobra.Command, kind string) error {
-	if kind != agent.KindREST && cli.Given(cmd, "url") {
+	if kind != agent.KindREST && edit.Given(cmd, "url") {
 		return errURLAlone(cmd.Flags().Arg(0))
 	}
 	if kind != agent.KindREST {
@@ -238,26 +239,26 @@ func (o *addFlags) change(cmd *cobra.Command, c *cli.Conn, stored *client.Tool) 
 	if !approvesSome(&v) && v.Approval != agent.Always { // an import may have ended the last approval
 		v.SeparateApprover = false
 	}
-	cli.Set(cmd, "separate-approver", &v.SeparateApprover, o.tool.SeparateApprover)
+	edit.Set(cmd, "separate-approver", &v.SeparateApprover, o.tool.SeparateApprover)
 	err = o.rules.apply(&v)
 	return &v, err
 }
 
 // applySettings changes the settings that only "tools add" has flags for.
 func (o *addFlags) applySettings(cmd *cobra.Command, v *client.Tool) {
-	bind := cli.Merged(v.Bind, o.tool.Bind)
+	bind := edit.Merged(v.Bind, o.tool.Bind)
 	maps.DeleteFunc(bind, func(_, source string) bool { return source == "" })
-	cli.Set(cmd, "bind", &v.Bind, bind)
-	cli.Set(cmd, "retry-for", &v.RetryForMS, new(o.retryFor.Milliseconds()))
+	edit.Set(cmd, "bind", &v.Bind, bind)
+	edit.Set(cmd, "retry-for", &v.RetryForMS, new(o.retryFor.Milliseconds()))
 
 	if o.url != "" || o.queue != "" { // either replaces the other
-		v.Config = cli.WithMember(v.Config, "url", nil)
-		v.Config = cli.WithMember(v.Config, "queue", nil)
+		v.Config = edit.WithMember(v.Config, "url", nil)
+		v.Config = edit.WithMember(v.Config, "queue", nil)
 	}
-	cli.SetMember(cmd, "mcp", &v.Config, "url", o.url)
-	cli.SetMember(cmd, "queue", &v.Config, "queue", o.queue)
-	cli.SetMember(cmd, "timeout", &v.Config, "timeout_ms", o.timeout.Milliseconds())
-	cli.SetMember(cmd, "timeout-ms", &v.Config, "timeout_ms", o.timeoutMS)
+	edit.SetMember(cmd, "mcp", &v.Config, "url", o.url)
+	edit.SetMember(cmd, "queue", &v.Config, "queue", o.queue)
+	edit.SetMember(cmd, "timeout", &v.Config, "timeout_ms", o.timeout.Milliseconds())
+	edit.SetMember(cmd, "timeout-ms", &v.Config, "timeout_ms", o.timeoutMS)
 }
 
 func toolsRefreshCommand(a *cli.App) *cobra.Command {

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -62,10 +63,10 @@ func (f *agentToolFlags) read(a *cli.App, cmd *cobra.Command) (err error) {
 func (f *agentToolFlags) apply(cmd *cobra.Command, c *cli.Conn, v *client.Tool) error {
 	former := agentConfigOf(v)
 
-	cli.SetMember(cmd, "agent", &v.Config, "agent_id", f.name.ID)
-	cli.SetMember(cmd, "organization", &v.Config, "organization", f.config.Organization)
-	cli.SetMember(cmd, "history", &v.Config, "history", f.config.History)
-	cli.SetMember(cmd, "output-schema", &v.Config, "output_schema", f.config.OutputSchema)
+	edit.SetMember(cmd, "agent", &v.Config, "agent_id", f.name.ID)
+	edit.SetMember(cmd, "organization", &v.Config, "organization", f.config.Organization)
+	edit.SetMember(cmd, "history", &v.Config, "history", f.config.History)
+	edit.SetMember(cmd, "output-schema", &v.Config, "output_schema", f.config.OutputSchema)
 
 	config := agentConfigOf(v)
 	sameCallee := config.AgentID == former.AgentID && config.Organization == former.Organization
@@ -85,9 +86,9 @@ func (f *agentToolFlags) apply(cmd *cobra.Command, c *cli.Conn, v *client.Tool) 
 		return err
 	}
 
-	v.Config = cli.WithMember(v.Config, "files", nil)
+	v.Config = edit.WithMember(v.Config, "files", nil)
 	if sends {
-		v.Config = cli.WithMember(v.Config, "files", json.RawMessage("true"))
+		v.Config = edit.WithMember(v.Config, "files", json.RawMessage("true"))
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool/rest/openapi"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -131,15 +132,15 @@ func (f *importFlags) read(a *cli.App, toolID string) (err error) {
 
 // apply changes the config of a REST tool, and imports the document if there is one. before is the stored tool, or nil.
 func (f *importFlags) apply(cmd *cobra.Command, v, before *client.Tool) error {
-	cli.SetMember(cmd, "url", &v.Config, "url", f.options.URL)
-	cli.SetMember(cmd, "unchecked-body", &v.Config, "unchecked_body", f.options.UncheckedBody)
-	cli.SetMember(cmd, "response-header", &v.Config, "response_headers", f.options.ResponseHeaders)
+	edit.SetMember(cmd, "url", &v.Config, "url", f.options.URL)
+	edit.SetMember(cmd, "unchecked-body", &v.Config, "unchecked_body", f.options.UncheckedBody)
+	edit.SetMember(cmd, "response-header", &v.Config, "response_headers", f.options.ResponseHeaders)
 	if f.doc == nil {
 		return nil
 	}
 
 	var edited rest.Config
-	if err := json.Unmarshal(cli.WithMember(v.Config, "operations", nil), &edited); err != nil {
+	if err := json.Unmarshal(edit.WithMember(v.Config, "operations", nil), &edited); err != nil {
 		return err
 	}
 	options, err := f.importOptions(&edited, before)
@@ -186,7 +187,7 @@ func (f *importFlags) importOptions(edited *rest.Config, before *client.Tool) (o
 
 	// Only nil keeps the stored names.
 	for _, names := range []*[]string{&o.Omit, &o.HeaderArguments, &o.ResponseHeaders} {
-		*names = cli.WithoutEmpty(*names)
+		*names = edit.WithoutEmpty(*names)
 	}
 
 	switch {
@@ -234,7 +235,7 @@ func checkOffline(v *client.Tool) error {
 // keptSettings returns config.tools for an import that replaces before. The operations that remain keep
 // their settings, except for approvals that the command turns off.
 func (f *importFlags) keptSettings(is, was *rest.Config, before *client.Tool) map[string]tool.ServerTool {
-	is.Tools = cli.Merged(is.Tools, nil)
+	is.Tools = edit.Merged(is.Tools, nil)
 	for _, o := range is.Operations {
 		own := was.Tools[o.Name]
 		same := func(old rest.Operation) bool { return old.Name == o.Name && old.Method == o.Method }

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
@@ -61,7 +62,7 @@ func readRule(a *cli.App, source string) (rule json.RawMessage, err error) {
 
 // apply sets the rules in v, and removes the kept rules of tools that no longer need an approval.
 func (rules approvalRules) apply(v *client.Tool) error {
-	config := cli.Merged(configMembers(v), nil)
+	config := edit.Merged(configMembers(v), nil)
 	entries := make(map[string]tool.ServerTool)
 	if stored := config["tools"]; stored != nil && string(stored) != "null" {
 		if err := json.Unmarshal(stored, &entries); err != nil {

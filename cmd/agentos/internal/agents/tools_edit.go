@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -36,12 +37,12 @@ func (f *toolFlags) read() (err error) {
 
 // apply changes the settings of v that the flags name.
 func (f *toolFlags) apply(cmd *cobra.Command, v *client.Tool) error {
-	cli.Set(cmd, "description", &v.Description, f.tool.Description)
-	cli.Set(cmd, "send-caller", &v.SendCaller, f.tool.SendCaller)
-	cli.Set(cmd, "idempotent", &v.Idempotent, f.tool.Idempotent)
-	cli.SetMember(cmd, "header-file", &v.Config, "headers", f.headers)
+	edit.Set(cmd, "description", &v.Description, f.tool.Description)
+	edit.Set(cmd, "send-caller", &v.SendCaller, f.tool.SendCaller)
+	edit.Set(cmd, "idempotent", &v.Idempotent, f.tool.Idempotent)
+	edit.SetMember(cmd, "header-file", &v.Config, "headers", f.headers)
 
-	if f.tool.Approval != "" || cli.Emptied(cmd, "approval") {
+	if f.tool.Approval != "" || edit.Emptied(cmd, "approval") {
 		v.Approval = f.tool.Approval
 	}
 	if v.Approval != agent.Always { // these settings can't exist without an approval
@@ -53,7 +54,7 @@ func (f *toolFlags) apply(cmd *cobra.Command, v *client.Tool) error {
 
 // approvesSome reports whether some of a server's tools need an approval by a setting of their own.
 func approvesSome(v *client.Tool) bool {
-	for _, own := range cli.Member[map[string]tool.ServerTool](v.Config, "tools") {
+	for _, own := range edit.Member[map[string]tool.ServerTool](v.Config, "tools") {
 		if own.Approval == agent.Always {
 			return true
 		}
@@ -76,7 +77,7 @@ func editTool(
 ) (*client.Tool, error) {
 	read := func() (*client.Tool, error) { return c.GetTool(ctx, toolID) }
 
-	return cli.Edit(c, read, func(conditional *client.Client, stored *client.Tool) (*client.Tool, error) {
+	return edit.Object(c, read, func(conditional *client.Client, stored *client.Tool) (*client.Tool, error) {
 		v, err := change(stored)
 		if err != nil {
 			return nil, err

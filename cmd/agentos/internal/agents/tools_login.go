@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -73,29 +74,29 @@ func errNoGrant() error {
 // apply changes the member oauth of a tool's config.
 func (o *oauthFlags) apply(cmd *cobra.Command, config *json.RawMessage) error {
 	c := &o.config
-	if cli.Emptied(cmd, "oauth") {
-		*config = cli.WithMember(*config, "oauth", nil)
+	if edit.Emptied(cmd, "oauth") {
+		*config = edit.WithMember(*config, "oauth", nil)
 	}
-	hasGrant := c.Grant != "" || cli.Member[*toolauth.Config](*config, "oauth") != nil
+	hasGrant := c.Grant != "" || edit.Member[*toolauth.Config](*config, "oauth") != nil
 
 	if c.ClientSecret != "" || c.PrivateKey != "" { // either replaces the other
-		*config = cli.WithMember(*config, "oauth.client_secret", nil)
-		*config = cli.WithMember(*config, "oauth.private_key", nil)
+		*config = edit.WithMember(*config, "oauth.client_secret", nil)
+		*config = edit.WithMember(*config, "oauth.private_key", nil)
 	}
 	if c.Grant == toolauth.ClientCredentials {
-		*config = cli.WithMember(*config, "oauth.prompt", nil)
+		*config = edit.WithMember(*config, "oauth.prompt", nil)
 	}
 
-	cli.SetMember(cmd, "oauth", config, "oauth.grant", c.Grant)
-	cli.SetMember(cmd, "oauth-client-id", config, "oauth.client_id", c.ClientID)
-	cli.SetMember(cmd, "oauth-client-secret-file", config, "oauth.client_secret", c.ClientSecret)
-	cli.SetMember(cmd, "oauth-private-key-file", config, "oauth.private_key", c.PrivateKey)
-	cli.SetMember(cmd, "oauth-scope", config, "oauth.scopes", c.Scopes)
-	cli.SetMember(cmd, "oauth-issuer", config, "oauth.issuer", c.Issuer)
-	cli.SetMember(cmd, "oauth-token-url", config, "oauth.token_url", c.TokenURL)
-	cli.SetMember(cmd, "oauth-prompt", config, "oauth.prompt", c.Prompt)
+	edit.SetMember(cmd, "oauth", config, "oauth.grant", c.Grant)
+	edit.SetMember(cmd, "oauth-client-id", config, "oauth.client_id", c.ClientID)
+	edit.SetMember(cmd, "oauth-client-secret-file", config, "oauth.client_secret", c.ClientSecret)
+	edit.SetMember(cmd, "oauth-private-key-file", config, "oauth.private_key", c.PrivateKey)
+	edit.SetMember(cmd, "oauth-scope", config, "oauth.scopes", c.Scopes)
+	edit.SetMember(cmd, "oauth-issuer", config, "oauth.issuer", c.Issuer)
+	edit.SetMember(cmd, "oauth-token-url", config, "oauth.token_url", c.TokenURL)
+	edit.SetMember(cmd, "oauth-prompt", config, "oauth.prompt", c.Prompt)
 
-	if !hasGrant && cli.Member[*toolauth.Config](*config, "oauth") != nil {
+	if !hasGrant && edit.Member[*toolauth.Config](*config, "oauth") != nil {
 		return errNoGrant()
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/duration"
 )
 
@@ -18,7 +19,7 @@ func applyGrammar(parent *cobra.Command) {
 				f.DefValue = "0" // which help leaves out for any type
 			}
 		})
-		allowEmpty(cmd)
+		edit.AllowEmpty(cmd)
 		applyGrammar(cmd)
 	}
 }

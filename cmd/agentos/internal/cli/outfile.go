@@ -1,25 +1,16 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 
-	"github.com/nexixai/agentos/internal/durable"
+	"github.com/nexixai/agentos/cmd/agentos/internal/outfile"
 )
 
-// OutFile is the file that --out names. It is opened before the node is called, so that a mistake in the name has no
-// consequences.
-type OutFile struct {
-	*os.File
-	name     string // as the user gave it
-	replaces string // the path that the complete file is moved to; "" for a pipe or a device, which is written directly
-}
+// OutFile is the file that --out names.
+type OutFile = outfile.File
 
-// OpenOut opens the file that --out names, or returns nil for "". A regular file, or the one that a link points to, is only
-// replaced once the new one is complete; a pipe or a device is written directly.
+// OpenOut opens the file that --out names, or returns nil for "".
 func OpenOut(name string) (*OutFile, error) {
 	if name == "" {
 		return nil, nil
@@ -28,27 +19,7 @@ func OpenOut(name string) (*OutFile, error) {
 	if os.IsPathSeparator(name[len(name)-1]) || err == nil && info.IsDir() {
 		return nil, UsageError("the output must be a file, but %s is a directory", name)
 	}
-	if err == nil && !info.Mode().IsRegular() {
-		f, err := os.OpenFile(name, os.O_WRONLY, 0)
-		if err != nil {
-			return nil, err
-		}
-		return &OutFile{File: f, name: name}, nil
-	}
-	replaces := name
-	if _, linkErr := os.Lstat(name); linkErr == nil { // EvalSymlinks fails for a dangling link
-		if replaces, err = filepath.EvalSymlinks(name); err != nil {
-			return nil, err
-		}
-	}
-	f, err := durable.BeginBeside(replaces)
-	if at, ok := errors.AsType[*fs.PathError](err); ok {
-		at.Path = name
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &OutFile{File: f, name: name, replaces: replaces}, nil
+	return outfile.Open(name)
 }
 
 // OpenNewOut is OpenOut for a new secret: it refuses to replace a file, which may contain another secret.
@@ -58,54 +29,4 @@ func OpenNewOut(name string) (*OutFile, error) {
 			name), "specify a new file")
 	}
 	return OpenOut(name)
-}
-
-// PutSecret writes a new secret, and returns what to print in its place. If there is no file, or if it can't be written, that is the secret
-// itself: losing it may lock everybody out.
-func (o *OutFile) PutSecret(secret string) (shown string, err error) {
-	if o == nil || secret == "" {
-		return secret, nil
-	}
-	if _, err = o.WriteString(secret + "\n"); err == nil {
-		err = o.Commit()
-	}
-	if err != nil {
-		return secret, fmt.Errorf("failed to save the new secret to its file, so the secret is printed instead: %w", err)
-	}
-	return "in " + o.name, nil
-}
-
-// SpareExisting makes Commit add a suffix to the name instead of replacing a file. It returns the name.
-func (o *OutFile) SpareExisting(suffix string) string {
-	if _, err := os.Stat(o.replaces); err == nil {
-		o.replaces += suffix
-		o.name = o.replaces
-	}
-	return o.name
-}
-
-// Commit syncs the complete file and moves it to its path.
-func (o *OutFile) Commit() error {
-	if o.replaces == "" {
-		return o.Close()
-	}
-	if err := durable.Close(o.File); err != nil {
-		return err
-	}
-	if err := durable.Rename(o.Name(), o.replaces); err != nil {
-		return err
-	}
-	o.replaces = ""
-	return nil
-}
-
-// Discard removes a file that was not committed. It does nothing if o is nil, as without --out.
-func (o *OutFile) Discard() {
-	if o == nil {
-		return
-	}
-	_ = o.Close()
-	if o.replaces != "" {
-		_ = os.Remove(o.Name())
-	}
 }

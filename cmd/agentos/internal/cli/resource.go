@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 // Resource describes a kind of object that a node keeps. The commands that show, put and delete one follow from it; its methods complete
@@ -57,8 +58,8 @@ func (r Resource[T]) Edit(
 	a *App, cmd *cobra.Command, get func(*client.Client, context.Context, string) (*T, error),
 	put func(c *client.Client, ctx context.Context, id string, stored *T) (*T, error),
 ) *cobra.Command {
-	return r.connected(a, Editing(cmd), r.WriteRole, func(c *Conn, ctx context.Context, id string) (*T, error) {
-		return Edit(c,
+	return r.connected(a, edit.Command(cmd), r.WriteRole, func(c *Conn, ctx context.Context, id string) (*T, error) {
+		return edit.Object(c,
 			func() (*T, error) { return get(c.Client, ctx, id) },
 			func(conditional *client.Client, stored *T) (*T, error) { return put(conditional, ctx, id, stored) })
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
@@ -101,15 +102,15 @@ stored encrypted.`,
 			applyBucketFlags(cmd, v.S3, s3)
 		}
 
-		cli.Set(cmd, "dir", &v.Directory, t.Directory)
-		cli.Set(cmd, "every", &v.EverySeconds, int64(every/time.Second))
-		cli.Set(cmd, "at", &v.At, t.At)
-		cli.Set(cmd, "keep-days", &v.KeepDays, t.KeepDays)
-		cli.Set(cmd, "incremental", &v.Incremental, t.Incremental)
+		edit.Set(cmd, "dir", &v.Directory, t.Directory)
+		edit.Set(cmd, "every", &v.EverySeconds, int64(every/time.Second))
+		edit.Set(cmd, "at", &v.At, t.At)
+		edit.Set(cmd, "keep-days", &v.KeepDays, t.KeepDays)
+		edit.Set(cmd, "incremental", &v.Incremental, t.Incremental)
 
 		// The node would keep the retention of a put that has neither limit, so 0 stands for none.
-		liftsAll := cli.Given(cmd, "keep-days") && v.KeepDays == 0 && v.KeepLast == nil && stored != nil
-		if cli.Given(cmd, "keep-last") || liftsAll {
+		liftsAll := edit.Given(cmd, "keep-days") && v.KeepDays == 0 && v.KeepLast == nil && stored != nil
+		if edit.Given(cmd, "keep-last") || liftsAll {
 			v.KeepLast = &keepLast
 		}
 		return c.PutBackupTarget(ctx, name, v)

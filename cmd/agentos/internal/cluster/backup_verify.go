@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/node"
 )
@@ -45,7 +46,7 @@ func (s *s3Secrets) bucketFlags(flags *pflag.FlagSet, s3 *client.BackupS3) {
 
 // readInto gives s3 the secrets of the flags of bucketFlags.
 func (s *s3Secrets) readInto(cmd *cobra.Command, s3 *client.BackupS3) (err error) {
-	if cli.Emptied(cmd, "s3-session-token-file") && s.keyFile == "" { // the node keeps both or neither
+	if edit.Emptied(cmd, "s3-session-token-file") && s.keyFile == "" { // the node keeps both or neither
 		return cli.UsageError("removing the session token requires --s3-secret-file")
 	}
 
@@ -63,20 +64,20 @@ func applyBucketFlags(cmd *cobra.Command, s3 *client.BackupS3, given client.Back
 		s3.Credentials = ""
 	}
 
-	cli.Set(cmd, "s3-encryption", &s3.Encryption, given.Encryption)
+	edit.Set(cmd, "s3-encryption", &s3.Encryption, given.Encryption)
 	if s3.Encryption != backup.EncryptKMS {
 		s3.KMSKeyID = ""
 	}
 
-	cli.Set(cmd, "s3-endpoint", &s3.Endpoint, given.Endpoint)
-	cli.Set(cmd, "s3-region", &s3.Region, given.Region)
-	cli.Set(cmd, "s3-bucket", &s3.Bucket, given.Bucket)
-	cli.Set(cmd, "s3-prefix", &s3.Prefix, given.Prefix)
-	cli.Set(cmd, "s3-access-key", &s3.AccessKeyID, given.AccessKeyID)
-	cli.Set(cmd, "s3-secret-file", &s3.SecretKey, given.SecretKey)
-	cli.Set(cmd, "s3-session-token-file", &s3.SessionToken, given.SessionToken)
-	cli.Set(cmd, "s3-credentials", &s3.Credentials, given.Credentials)
-	cli.Set(cmd, "s3-kms-key", &s3.KMSKeyID, given.KMSKeyID)
+	edit.Set(cmd, "s3-endpoint", &s3.Endpoint, given.Endpoint)
+	edit.Set(cmd, "s3-region", &s3.Region, given.Region)
+	edit.Set(cmd, "s3-bucket", &s3.Bucket, given.Bucket)
+	edit.Set(cmd, "s3-prefix", &s3.Prefix, given.Prefix)
+	edit.Set(cmd, "s3-access-key", &s3.AccessKeyID, given.AccessKeyID)
+	edit.Set(cmd, "s3-secret-file", &s3.SecretKey, given.SecretKey)
+	edit.Set(cmd, "s3-session-token-file", &s3.SessionToken, given.SessionToken)
+	edit.Set(cmd, "s3-credentials", &s3.Credentials, given.Credentials)
+	edit.Set(cmd, "s3-kms-key", &s3.KMSKeyID, given.KMSKeyID)
 }
 
 // read returns the secret key and the session token; nil for one that has no file.

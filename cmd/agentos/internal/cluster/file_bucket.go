@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 func fileBucketCommand(a *cli.App) *cobra.Command {
@@ -99,7 +100,7 @@ It also resumes suspended deletions. Never run it on a copy of a cluster whose o
 the copy would delete the original's files.`,
 		Example: "  agentos cluster file-bucket put --s3-endpoint https://s3.example.com --s3-bucket files --s3-credentials environment",
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			if cli.Emptied(cmd, "grace-period") {
+			if edit.Emptied(cmd, "grace-period") {
 				grace = bucket.DefaultGrace
 			}
 			if cmd.Flags().Changed("grace-period") && grace < time.Second {
@@ -120,10 +121,10 @@ the copy would delete the original's files.`,
 		}
 
 		return cli.Fetch(a, cli.RolePlatformAdmin, fileBucketRows, func(c *cli.Conn) (*client.FileBucket, error) {
-			return cli.Edit(c, func() (*client.FileBucket, error) { return c.GetFileBucket(cmd.Context()) }, put)
+			return edit.Object(c, func() (*client.FileBucket, error) { return c.GetFileBucket(cmd.Context()) }, put)
 		})
 	}
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 // fileBucketCall completes a command that prints the bucket which call returns.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/id"
 )
 
@@ -87,13 +88,13 @@ func (f *budgetFlags) read(cmd *cobra.Command, named bool) error {
 		return nil
 	case f.rule.Per == "":
 		return cli.UsageError("%s requires --per", cmd.CommandPath())
-	case cli.Emptied(cmd, "id"): // an unset shell variable must not change everybody's budget
+	case edit.Emptied(cmd, "id"): // an unset shell variable must not change everybody's budget
 		return errEmptyID()
-	case cli.Emptied(cmd, "budget"), cli.Emptied(cmd, "max-runs"):
+	case edit.Emptied(cmd, "budget"), edit.Emptied(cmd, "max-runs"):
 		return cli.UsageError("to remove a limit, name its budget; see agentos budgets list")
 	case f.amount == "" && f.lowerCap.Given():
 		return cli.UsageError("--lower-cap must be used with --budget")
-	case !cli.Given(cmd, "budget", "max-runs"):
+	case !edit.Given(cmd, "budget", "max-runs"):
 		return errNoLimit()
 	}
 	return nil
@@ -113,20 +114,20 @@ func (f *budgetFlags) edit(cmd *cobra.Command, c *cli.Conn, budgetID string, sel
 	ctx := cmd.Context()
 	read := func() (*client.BudgetRule, error) { return c.GetBudget(ctx, budgetID) }
 
-	return cli.Edit(c, read, func(conditional *client.Client, stored *client.BudgetRule) (*client.BudgetRule, error) {
+	return edit.Object(c, read, func(conditional *client.Client, stored *client.BudgetRule) (*client.BudgetRule, error) {
 		b := *cmp.Or(stored, new(client.BudgetRule))
-		cli.Set(cmd, "per", &b.Per, f.rule.Per)
-		cli.Set(cmd, "id", &b.ID, f.rule.ID)
-		if b.Per == "buyer" && cli.Given(cmd, "id") {
+		edit.Set(cmd, "per", &b.Per, f.rule.Per)
+		edit.Set(cmd, "id", &b.ID, f.rule.ID)
+		if b.Per == "buyer" && edit.Given(cmd, "id") {
 			b.ID = buyerID(ctx, c, b.ID)
 		}
 
 		if selected.runs {
-			cli.Set(cmd, "max-runs", &b.MaxConcurrentRuns, &f.maxRuns)
+			edit.Set(cmd, "max-runs", &b.MaxConcurrentRuns, &f.maxRuns)
 		}
 		if selected.cost {
-			cli.Set(cmd, "budget", &b.MaxCostUSD, f.rule.MaxCostUSD)
-			cli.Set(cmd, "budget", &b.Window, f.rule.Window)
+			edit.Set(cmd, "budget", &b.MaxCostUSD, f.rule.MaxCostUSD)
+			edit.Set(cmd, "budget", &b.Window, f.rule.Window)
 			f.lowerCap.Apply(&b.LowerCap, &b.Explicit)
 		}
 
@@ -139,7 +140,7 @@ func (f *budgetFlags) edit(cmd *cobra.Command, c *cli.Conn, budgetID string, sel
 		switch {
 		case b.Per == "":
 			return nil, cli.UsageError("%s requires --per", cmd.CommandPath())
-		case stored == nil && cli.Emptied(cmd, "id"):
+		case stored == nil && edit.Emptied(cmd, "id"):
 			return nil, errEmptyID()
 		case b.Window == client.NoWindow && selected.cost && f.lowerCap.Given():
 			return nil, cli.UsageError("--lower-cap must be used with --budget")
@@ -180,7 +181,7 @@ the budget that limits their runs. A missing budget is created, and named after 
 				return err
 			}
 
-			if cli.Given(cmd, "max-runs") && !cli.Emptied(cmd, "max-runs") && flags.maxRuns == 0 {
+			if edit.Given(cmd, "max-runs") && !edit.Emptied(cmd, "max-runs") && flags.maxRuns == 0 {
 				a.Say("warning: --max-runs 0 lets no run start; to lift the limit, delete its budget")
 			}
 			a.Say("Counting starts when a budget first applies; earlier spending and runs are not included.")
@@ -188,7 +189,7 @@ the budget that limits their runs. A missing budget is created, and named after 
 		},
 	}
 	flags.add(cmd.Flags())
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 // buyerID returns the id under which a buyer is counted. Lists show a tenant of this cluster as
@@ -227,7 +228,7 @@ func (f *budgetFlags) editUnnamed(a *cli.App, cmd *cobra.Command, c *cli.Conn) (
 		subject.ID = buyerID(ctx, c, subject.ID)
 	}
 
-	edit := func(window string, selected limits) (*client.BudgetRule, error) {
+	editMatching := func(window string, selected limits) (*client.BudgetRule, error) {
 		subject.Window = window
 		budgetID, err := matchBudget(ctx, c, subject)
 		if err != nil {
@@ -236,14 +237,14 @@ func (f *budgetFlags) editUnnamed(a *cli.App, cmd *cobra.Command, c *cli.Conn) (
 		return f.edit(cmd, c, budgetID, selected)
 	}
 
-	if cli.Given(cmd, "max-runs") {
-		stored, err := edit(client.NoWindow, limits{runs: true})
+	if edit.Given(cmd, "max-runs") {
+		stored, err := editMatching(client.NoWindow, limits{runs: true})
 		if err != nil || f.amount == "" {
 			return stored, err
 		}
 		a.Say("The budget %s now limits concurrent runs to %s.", stored.BudgetID, runLimit(stored))
 	}
-	return edit(f.rule.Window, limits{cost: true})
+	return editMatching(f.rule.Window, limits{cost: true})
 }
 
 // matchBudget returns the id of the budget with b's subject and window, or else a new id. Without a

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model/backend"
 )
@@ -72,7 +73,7 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 		},
 	}
 	f.add(cmd)
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 // putBackend stores a backend, and says who can use it and for what.
@@ -84,7 +85,7 @@ func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, f *bac
 
 	var namesServer bool
 	read := func() (*client.ConnectedBackend, error) { return c.GetBackend(cmd.Context(), name) }
-	got, err := cli.Edit(c, read, func(conditional *client.Client, stored *client.ConnectedBackend) (*client.ConnectedBackend, error) {
+	got, err := edit.Object(c, read, func(conditional *client.Client, stored *client.ConnectedBackend) (*client.ConnectedBackend, error) {
 		b := f.apply(cmd, stored)
 		namesServer = stored != nil || b.Kind != "" || b.URL != ""
 		return conditional.PutBackend(cmd.Context(), name, b, tenants)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/model/backend"
@@ -87,15 +88,15 @@ func (f *backendFlags) apply(cmd *cobra.Command, stored *client.ConnectedBackend
 		}
 	}
 
-	cli.Set(cmd, "kind", &b.Kind, f.given.Kind)
-	cli.Set(cmd, "url", &b.URL, f.given.URL)
-	cli.Set(cmd, "region", &b.Region, f.given.Region)
-	cli.Set(cmd, "exclusive", &b.Exclusive, &f.exclusive)
-	cli.Set(cmd, "key-file", &b.Key, f.given.Key)
-	cli.Set(cmd, "node-key-file", &b.KeyFile, f.given.KeyFile)
-	cli.Set(cmd, "key-command", &b.KeyCommand, f.given.KeyCommand)
-	cli.Set(cmd, "header-file", &b.Headers, f.given.Headers)
-	cli.Set(cmd, "server-ca-file", &b.CAPEM, f.given.CAPEM)
+	edit.Set(cmd, "kind", &b.Kind, f.given.Kind)
+	edit.Set(cmd, "url", &b.URL, f.given.URL)
+	edit.Set(cmd, "region", &b.Region, f.given.Region)
+	edit.Set(cmd, "exclusive", &b.Exclusive, &f.exclusive)
+	edit.Set(cmd, "key-file", &b.Key, f.given.Key)
+	edit.Set(cmd, "node-key-file", &b.KeyFile, f.given.KeyFile)
+	edit.Set(cmd, "key-command", &b.KeyCommand, f.given.KeyCommand)
+	edit.Set(cmd, "header-file", &b.Headers, f.given.Headers)
+	edit.Set(cmd, "server-ca-file", &b.CAPEM, f.given.CAPEM)
 
 	if stored == nil {
 		return b
@@ -103,13 +104,13 @@ func (f *backendFlags) apply(cmd *cobra.Command, stored *client.ConnectedBackend
 
 	keyFlags := map[string]string{"sealed": "key-file", "file": "node-key-file", "command": "key-command"}
 	hasKey := b.Key != nil || b.KeyFile != "" || b.KeyCommand != ""
-	if cli.Emptied(cmd, keyFlags[stored.Key]) && !hasKey {
+	if edit.Emptied(cmd, keyFlags[stored.Key]) && !hasKey {
 		b.Key = new("")
 	}
-	if cli.Emptied(cmd, "header-file") {
+	if edit.Emptied(cmd, "header-file") {
 		b.Headers = map[string]string{}
 	}
-	if cli.Emptied(cmd, "server-ca-file") {
+	if edit.Emptied(cmd, "server-ca-file") {
 		b.CAPEM = new("")
 	}
 	return b

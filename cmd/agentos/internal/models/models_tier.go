@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/model/provider/builtin"
 )
 
@@ -40,7 +41,7 @@ the tier's models include it.`,
 			return nil
 		},
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
-			edits := len(args) == 2 || cli.Given(cmd, "canary", "percent", "by")
+			edits := len(args) == 2 || edit.Given(cmd, "canary", "percent", "by")
 			changes := edits || automatic
 			if a.Tenant != "" && changes {
 				return cli.UsageError("tiers are cluster-wide, so this change would affect all tenants, not only %s; to choose "+
@@ -77,7 +78,7 @@ the tier's models include it.`,
 	cmd.Flags().StringVar(&canary.Model, "canary", "", "model to try first for a share of the chat calls")
 	cmd.Flags().IntVar(&canary.Percent, "percent", 0, "the canary's share, 1 to 100")
 	cmd.Flags().StringVar(&canary.By, "by", "", "split the canary's share by tenant or agent; by tenant by default")
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 // getTier returns one tier. An unknown one is empty, and its put says why.
@@ -93,20 +94,20 @@ func getTier(ctx context.Context, c *cli.Conn, name string) (*client.Tier, error
 // editCanary returns the canary that the flags make of stored, or nil. models are the tier's new models.
 func editCanary(cmd *cobra.Command, stored *client.Canary, given client.Canary, models []string) (*client.Canary, error) {
 	canary := *cmp.Or(stored, new(client.Canary))
-	if slices.Contains(models, canary.Model) && !cli.Given(cmd, "percent", "by") { // it is promoted
+	if slices.Contains(models, canary.Model) && !edit.Given(cmd, "percent", "by") { // it is promoted
 		canary.Model = ""
 	}
 
-	cli.Set(cmd, "canary", &canary.Model, given.Model)
-	cli.Set(cmd, "percent", &canary.Percent, given.Percent)
-	cli.Set(cmd, "by", &canary.By, given.By)
+	edit.Set(cmd, "canary", &canary.Model, given.Model)
+	edit.Set(cmd, "percent", &canary.Percent, given.Percent)
+	edit.Set(cmd, "by", &canary.By, given.By)
 
 	switch {
 	case canary.Model == "" && given == client.Canary{}:
 		return nil, nil
 	case canary.Model == "":
 		return nil, cli.UsageError("--canary is required: specify the model to test")
-	case stored == nil && !cli.Given(cmd, "percent"):
+	case stored == nil && !edit.Given(cmd, "percent"):
 		return nil, cli.UsageError("--percent is required: specify the canary model's share of traffic, from 1 to 100")
 	}
 	return &canary, nil
@@ -118,7 +119,7 @@ func setTier(a *cli.App, cmd *cobra.Command, c *cli.Conn, args []string, given c
 	read := func() (*client.Tier, error) { return getTier(ctx, c, args[0]) }
 
 	var before *client.Tier
-	t, err := cli.Edit(c, read, func(conditional *client.Client, stored *client.Tier) (*client.Tier, error) {
+	t, err := edit.Object(c, read, func(conditional *client.Client, stored *client.Tier) (*client.Tier, error) {
 		before = cmp.Or(stored, new(client.Tier))
 		models := before.Models
 		if len(args) == 2 {

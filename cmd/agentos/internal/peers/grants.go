@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 )
@@ -192,7 +193,7 @@ their tool calls nor your tenant's memory.`,
 			"  agentos grants put globex/tnt_sales --budget 500/month",
 	}
 	f.addSettings(cmd.Flags())
-	return grantCommand(a, cli.Editing(cmd), func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
+	return grantCommand(a, edit.Command(cmd), func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
 		if f.tenants = []string{theirs}; a.Tenant != "" {
 			f.tenants[0] += "=" + a.Tenant
 		} else if grantOf(p.Exports, theirs) < 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 func offersCommand(a *cli.App) *cobra.Command {
@@ -74,7 +75,7 @@ them, such as a coding agent.`,
 			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
 				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
-				if err == nil && cli.Given(cmd, "require-receipts") && !u.RequireReceipts {
+				if err == nil && edit.Given(cmd, "require-receipts") && !u.RequireReceipts {
 					err = waiveReceipts(cmd.Context(), c.Aside(), used.Route.ID)
 				}
 				return used, err
@@ -96,14 +97,14 @@ them, such as a coding agent.`,
 	cli.ClientToolsFlags(cmd)
 	flags.BoolVar(&u.RestoreValues, "restore-values", false, cli.RestoreValuesUsage)
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this peer without redacting them")
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 // waiveReceipts turns off a route's require_receipts, which the use of an offer can only turn on.
 func waiveReceipts(ctx context.Context, c *cli.Conn, routeID string) error {
 	read := func() (*client.Route, error) { return c.GetRoute(ctx, routeID) }
 
-	_, err := cli.Edit(c, read, func(conditional *client.Client, route *client.Route) (*client.Route, error) {
+	_, err := edit.Object(c, read, func(conditional *client.Client, route *client.Route) (*client.Route, error) {
 		if route == nil || !route.RequireReceipts {
 			return route, nil
 		}
@@ -117,12 +118,12 @@ func waiveReceipts(ctx context.Context, c *cli.Conn, routeID string) error {
 // readSwitches completes u with the settings that a flag can turn off or remove.
 func readSwitches(cmd *cobra.Command, u *client.OfferUse) (err error) {
 	u.NoRestoreValues = cmd.Flags().Changed("restore-values") && !u.RestoreValues
-	u.NoHistory = cli.Given(cmd, "history") && !u.History
-	u.NoRedact = u.NoRedact || cli.Emptied(cmd, "ruleset")
-	if cli.Emptied(cmd, "max-class") {
+	u.NoHistory = edit.Given(cmd, "history") && !u.History
+	u.NoRedact = u.NoRedact || edit.Emptied(cmd, "ruleset")
+	if edit.Emptied(cmd, "max-class") {
 		u.MaxDataClassification = "restricted"
 	}
-	if cli.Emptied(cmd, "on-failure") {
+	if edit.Emptied(cmd, "on-failure") {
 		u.OnFailure = "none"
 	}
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/offer"
@@ -73,7 +74,7 @@ cluster.`,
 		},
 	}
 	f.add(cmd.Flags())
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 func limitRows(t *cli.Table, limits *client.GrantQuotas) {
@@ -158,7 +159,7 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 			return cli.UsageError("invalid --from %q: must be a date such as 2027-01-31, or an RFC 3339 time", f.from)
 		}
 	}
-	if cli.Emptied(cmd, "journal") {
+	if edit.Emptied(cmd, "journal") {
 		o.Journal = "withheld"
 	}
 	return f.budget.read()

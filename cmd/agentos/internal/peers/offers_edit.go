@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -25,7 +26,7 @@ func (f *offerFlags) edit(
 	ctx := cmd.Context()
 	read := func() (*client.Offer, error) { return f.stored(ctx, c) }
 
-	added, err := cli.Edit(c, read, func(conditional *client.Client, stored *client.Offer) (_ *client.Offer, err error) {
+	added, err := edit.Object(c, read, func(conditional *client.Client, stored *client.Offer) (_ *client.Offer, err error) {
 		o := f.offer
 		o.Explicit.Terms = true
 		if o.Terms, err = f.terms(cmd, stored); err != nil {
@@ -63,7 +64,7 @@ func (f *offerFlags) stored(ctx context.Context, c *cli.Conn) (*client.Offer, er
 func (f *offerFlags) setLimits(cmd *cobra.Command, c *cli.Conn, o *client.NewOffer) error {
 	var limits client.GrantQuotas
 
-	if cli.Given(cmd, "budget", "lower-cap") {
+	if edit.Given(cmd, "budget", "lower-cap") {
 		p, err := c.BaseClient().GetPeering(cmd.Context(), cmp.Or(o.Organization, id.OfLocalPeering(o.TenantID, f.buyerID())))
 		if fault.Is(err, fault.NotFound) && o.Organization != "" { // it may be this organisation's name
 			p, err = c.BaseClient().GetPeering(cmd.Context(), id.OfLocalPeering(o.TenantID, f.buyerID()))
@@ -84,7 +85,7 @@ func (f *offerFlags) setLimits(cmd *cobra.Command, c *cli.Conn, o *client.NewOff
 
 // liftLimits removes the limits whose flags are empty from an offer's grant, which the offer's own request can't do.
 func (f *offerFlags) liftLimits(a *cli.App, cmd *cobra.Command, c *cli.Conn, o *client.Offer) error {
-	if !cli.Emptied(cmd, "budget") && !cli.Emptied(cmd, "max-run-cost") {
+	if !edit.Emptied(cmd, "budget") && !edit.Emptied(cmd, "max-run-cost") {
 		return nil
 	}
 
@@ -101,8 +102,8 @@ func (f *offerFlags) liftLimits(a *cli.App, cmd *cobra.Command, c *cli.Conn, o *
 // terms returns the terms that the flags make of those of stored, which may be nil. It returns nil if
 // the flags say nothing about them.
 func (f *offerFlags) terms(cmd *cobra.Command, stored *client.Offer) (*client.Terms, error) {
-	priced := cli.Given(cmd, "per-run", "per-million-in", "per-million-out")
-	if !priced && !cli.Given(cmd, "cap", "subcontracts", "repeatable") {
+	priced := edit.Given(cmd, "per-run", "per-million-in", "per-million-out")
+	if !priced && !edit.Given(cmd, "cap", "subcontracts", "repeatable") {
 		return nil, nil
 	}
 	if stored == nil && f.offer.CustomerID != "" && f.perRun+f.perIn+f.perOut == "" {
@@ -110,8 +111,8 @@ func (f *offerFlags) terms(cmd *cobra.Command, stored *client.Offer) (*client.Te
 	}
 
 	t := cmp.Or(stored, new(client.Offer)).Terms
-	cli.Set(cmd, "repeatable", &t.Repeatable, f.repeatable)
-	cli.Set(cmd, "subcontracts", &t.Subcontracts, f.subcontracts)
+	edit.Set(cmd, "repeatable", &t.Repeatable, f.repeatable)
+	edit.Set(cmd, "subcontracts", &t.Subcontracts, f.subcontracts)
 
 	if priced {
 		if err := f.setPrice(cmd, &t); err != nil {
@@ -120,7 +121,7 @@ func (f *offerFlags) terms(cmd *cobra.Command, stored *client.Offer) (*client.Te
 	}
 
 	limit, err := parseAmount("cap", f.limit)
-	cli.Set(cmd, "cap", &t.CapUSD, limit)
+	edit.Set(cmd, "cap", &t.CapUSD, limit)
 	return &t, err
 }
 
@@ -137,7 +138,7 @@ func (f *offerFlags) setPrice(cmd *cobra.Command, t *client.Terms) (err error) {
 		{"per-million-in", f.perIn, &t.PerMillionInputUSD},
 		{"per-million-out", f.perOut, &t.PerMillionOutputUSD},
 	} {
-		if cli.Given(cmd, part.flag) {
+		if edit.Given(cmd, part.flag) {
 			named = append(named, part.flag)
 		} else if *part.amount > 0 {
 			dropped = append(dropped, "--"+part.flag+" "+cli.FormatDollars(*part.amount))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 // grantFlags are the flags that describe the grants of one command.
@@ -78,7 +79,7 @@ id. Other grants stay. --file, with {"exports": [grant, …]}, replaces all gran
 	flags.StringArrayVar(&f.remove, "remove", nil, "remove only the grant of this tenant of theirs; may be repeated")
 	flags.StringSliceVar(&f.addScopes, "add-scope", nil, "add this scope to the grant of each --tenant, and change nothing else")
 	flags.BoolVar(&f.none, "none", false, "remove all grants")
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 // exportsChange returns the change that the flags of "peerings exports" describe.
@@ -180,7 +181,7 @@ func (f *grantFlags) editGrants(cmd *cobra.Command) (grantChange, error) {
 // apply changes the settings of g that the flags name. The node keeps what a grant omits, so an empty
 // flag is sent as the value that it stands for.
 func (f *grantFlags) apply(cmd *cobra.Command, g *client.Grant) error {
-	if cli.Given(cmd, "scopes") {
+	if edit.Given(cmd, "scopes") {
 		g.Scopes = append([]string{}, f.scopes...)
 	}
 	for _, scope := range f.addScopes {
@@ -189,22 +190,22 @@ func (f *grantFlags) apply(cmd *cobra.Command, g *client.Grant) error {
 		}
 	}
 
-	if cli.Given(cmd, "agents") {
+	if edit.Given(cmd, "agents") {
 		g.Agents = append([]string{}, f.agents...)
 	}
-	if cli.Given(cmd, "max-class") {
+	if edit.Given(cmd, "max-class") {
 		g.MaxDataClassification = cmp.Or(f.maxClass, "restricted")
 	}
-	if cli.Given(cmd, "journal") {
+	if edit.Given(cmd, "journal") {
 		g.Journal = cmp.Or(f.journal, "withheld")
 	}
 
-	if !cli.Given(cmd, "max-runs", "budget", "lower-cap", "max-run-cost") {
+	if !edit.Given(cmd, "max-runs", "budget", "lower-cap", "max-run-cost") {
 		return nil
 	}
 	g.Quotas = cmp.Or(g.Quotas, new(client.GrantQuotas))
-	cli.Set(cmd, "max-runs", &g.Quotas.MaxConcurrentRuns, &f.maxRuns)
-	g.Quotas.Explicit.MaxConcurrentRuns = cli.Emptied(cmd, "max-runs")
+	edit.Set(cmd, "max-runs", &g.Quotas.MaxConcurrentRuns, &f.maxRuns)
+	g.Quotas.Explicit.MaxConcurrentRuns = edit.Emptied(cmd, "max-runs")
 	return f.cost.apply(cmd, g.Quotas)
 }
 
@@ -280,10 +281,10 @@ func (f *budgetFlags) apply(cmd *cobra.Command, q *client.GrantQuotas) error {
 		budget.Window = given.Window
 	}
 
-	cli.Set(cmd, "budget", &q.Budget, &budget)
-	cli.Set(cmd, "max-run-cost", &q.MaxRunCostUSD, f.parsed.MaxRunCostUSD)
-	q.Explicit.Budget = cli.Emptied(cmd, "budget")
-	q.Explicit.MaxRunCostUSD = cli.Emptied(cmd, "max-run-cost")
+	edit.Set(cmd, "budget", &q.Budget, &budget)
+	edit.Set(cmd, "max-run-cost", &q.MaxRunCostUSD, f.parsed.MaxRunCostUSD)
+	q.Explicit.Budget = edit.Emptied(cmd, "budget")
+	q.Explicit.MaxRunCostUSD = edit.Emptied(cmd, "max-run-cost")
 
 	if q.Budget != nil {
 		f.lowerCap.Apply(&q.Budget.LowerCap, &q.Budget.Explicit)

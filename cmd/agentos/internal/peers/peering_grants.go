@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -61,7 +62,7 @@ func changeGrants(ctx context.Context, a *cli.App, c *cli.Conn, peering string, 
 		return before, missing
 	}
 
-	after, err := cli.Edit(c, read, func(conditional *client.Client, stored *client.Peering) (*client.Peering, error) {
+	after, err := edit.Object(c, read, func(conditional *client.Client, stored *client.Peering) (*client.Peering, error) {
 		if stored == nil {
 			return nil, missing
 		}

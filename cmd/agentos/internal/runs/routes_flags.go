@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/routeedit"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 // routeFlags are the flags of routes put and routes set.
@@ -95,7 +96,7 @@ func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err e
 		Class:             ifGiven(cmd, "class", f.class),
 		ClearLabels:       slices.Contains(f.labels, ""),
 		ClearCapabilities: slices.Contains(f.capabilities, ""),
-		Capabilities:      cli.WithoutEmpty(f.capabilities),
+		Capabilities:      edit.WithoutEmpty(f.capabilities),
 		Ruleset:           ifGiven(cmd, "ruleset", f.redact),
 		MaxClass:          ifGiven(cmd, "max-class", cmp.Or(f.maxClass, "restricted")),
 		RequireReceipts:   ifGiven(cmd, "require-receipts", f.requireReceipts),
@@ -117,7 +118,7 @@ func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err e
 		change.NoClientTools = &withholds
 	}
 
-	if change.Labels, err = labelFlags(cli.WithoutEmpty(f.labels)); err != nil {
+	if change.Labels, err = labelFlags(edit.WithoutEmpty(f.labels)); err != nil {
 		return nil, err
 	}
 	if change.Targets, err = targetFlags("--to", f.to); err != nil {

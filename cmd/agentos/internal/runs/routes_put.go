@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/routeedit"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -109,7 +110,7 @@ func routeEditCommand(a *cli.App, creates bool, cmd *cobra.Command) *cobra.Comma
 		}
 		return a.PrintResponse(c, func(t *cli.Table) { changeRows(t, former, put) })
 	})
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }
 
 // editRoute applies a change, and returns the route before and after it. former is empty for a new route.
@@ -127,7 +128,7 @@ func editRoute(
 		return former, missing
 	}
 
-	put, err = cli.Edit(c, read, func(conditional *client.Client, stored *client.Route) (*client.Route, error) {
+	put, err = edit.Object(c, read, func(conditional *client.Client, stored *client.Route) (*client.Route, error) {
 		isNew := stored == nil
 		switch {
 		case isNew && !creates:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 // limitFlags are the flags that limit what a run and all runs below it spend.
@@ -97,7 +98,7 @@ func addLabels(stored, parsed map[string]string, values []string) map[string]str
 	if slices.Contains(values, "") {
 		return parsed
 	}
-	return cli.Merged(stored, parsed)
+	return edit.Merged(stored, parsed)
 }
 
 // optionalWait is the value of --max-wait. A wait of 0 differs from none, which selects the default.

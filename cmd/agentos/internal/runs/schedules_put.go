@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 
@@ -75,7 +76,7 @@ whose input is the text followed by the event. Only an administrator can change 
 
 // read checks the flags, and reads the files that they name.
 func (f *scheduleFlags) read(a *cli.App, cmd *cobra.Command) (err error) {
-	if f.labels, err = labelFlags(cli.WithoutEmpty(f.labelValues)); err != nil {
+	if f.labels, err = labelFlags(edit.WithoutEmpty(f.labelValues)); err != nil {
 		return err
 	}
 	f.input.Type = "text"
@@ -99,31 +100,31 @@ func (f *scheduleFlags) applyRequest(
 		if agentID != f.agent {
 			a.Say("the schedule stores only the id %s, so its runs follow later changes of the routes", cli.Escape(agentID))
 		}
-		cli.SetMember(cmd, "agent", request, "agent_id", agentID)
+		edit.SetMember(cmd, "agent", request, "agent_id", agentID)
 	}
-	if cli.Emptied(cmd, "agent") || cli.Member[string](*request, "agent_id") == "" {
+	if edit.Emptied(cmd, "agent") || edit.Member[string](*request, "agent_id") == "" {
 		return cli.UsageError("%s requires --agent", cmd.CommandPath())
 	}
 
 	switch {
-	case !cli.Given(cmd, "text"):
-	case cmp.Or(cli.Member[string](*request, "input.type"), "text") == "text": // its files stay
-		*request = cli.WithMember(*request, "input.text", rawjson.Quote(f.input.Text))
+	case !edit.Given(cmd, "text"):
+	case cmp.Or(edit.Member[string](*request, "input.type"), "text") == "text": // its files stay
+		*request = edit.WithMember(*request, "input.text", rawjson.Quote(f.input.Text))
 	default:
-		*request = cli.WithMember(*request, "input", rawjson.MustMarshal(f.input))
+		*request = edit.WithMember(*request, "input", rawjson.MustMarshal(f.input))
 	}
 
-	labels := cli.Member[map[string]string](*request, "context.labels")
-	cli.SetMember(cmd, "label", request, "context.labels", addLabels(labels, f.labels, f.labelValues))
-	cli.SetMember(cmd, "timeout", request, "run_options.timeout_ms", f.timeout.Milliseconds())
-	cli.SetMember(cmd, "max-cost", request, "run_options.max_cost_usd", f.limits.maxCostUSD)
-	cli.SetMember(cmd, "max-tokens", request, "run_options.max_tokens", f.limits.maxTokens)
+	labels := edit.Member[map[string]string](*request, "context.labels")
+	edit.SetMember(cmd, "label", request, "context.labels", addLabels(labels, f.labels, f.labelValues))
+	edit.SetMember(cmd, "timeout", request, "run_options.timeout_ms", f.timeout.Milliseconds())
+	edit.SetMember(cmd, "max-cost", request, "run_options.max_cost_usd", f.limits.maxCostUSD)
+	edit.SetMember(cmd, "max-tokens", request, "run_options.max_tokens", f.limits.maxTokens)
 	return nil
 }
 
 // applyTiming changes what starts a schedule's runs. --verify makes it a trigger, and --cron a timed schedule.
 func (f *scheduleFlags) applyTiming(cmd *cobra.Command, v *client.Schedule) (err error) {
-	staysTrigger := v.Event != nil && !cli.Given(cmd, "cron", "verify")
+	staysTrigger := v.Event != nil && !edit.Given(cmd, "cron", "verify")
 	if staysTrigger || f.event.event.Verify != "" {
 		const problem = "must not be used with --verify, because events start a trigger's runs"
 		if err := cli.RefuseFlags(cmd, problem, "cron", "timezone", "overlap", "catch-up"); err != nil {
@@ -139,16 +140,16 @@ func (f *scheduleFlags) applyTiming(cmd *cobra.Command, v *client.Schedule) (err
 		return err
 	}
 	isNew := v.Cron == "" && v.Event == nil
-	needsText := isNew || cli.Given(cmd, "text")
+	needsText := isNew || edit.Given(cmd, "text")
 	if needsText && f.text == "" {
 		return cli.UsageError("%s requires --text", cmd.CommandPath())
 	}
 
 	v.Event = nil
-	cli.Set(cmd, "cron", &v.Cron, f.cron)
-	cli.Set(cmd, "timezone", &v.Timezone, f.timezone)
-	cli.Set(cmd, "overlap", &v.Overlap, f.overlap)
-	cli.Set(cmd, "catch-up", &v.CatchUpMS, new(f.catchUp.Milliseconds()))
+	edit.Set(cmd, "cron", &v.Cron, f.cron)
+	edit.Set(cmd, "timezone", &v.Timezone, f.timezone)
+	edit.Set(cmd, "overlap", &v.Overlap, f.overlap)
+	edit.Set(cmd, "catch-up", &v.CatchUpMS, new(f.catchUp.Milliseconds()))
 	if v.Cron == "" {
 		return cli.UsageError("%s requires --cron for a timed schedule, or --verify for a trigger", cmd.CommandPath())
 	}

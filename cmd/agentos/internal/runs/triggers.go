@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/objectfile"
 )
 
@@ -76,17 +77,17 @@ func (f *eventFlags) read(a *cli.App, cmd *cobra.Command) (err error) {
 func (f *eventFlags) apply(cmd *cobra.Command, stored *client.ScheduleEvent) (*client.ScheduleEvent, error) {
 	event := *cmp.Or(stored, new(client.ScheduleEvent))
 
-	cli.Set(cmd, "verify", &event.Verify, f.event.Verify)
+	edit.Set(cmd, "verify", &event.Verify, f.event.Verify)
 	if event.Verify != "hmac" {
 		event.Header = ""
 	}
 
-	cli.Set(cmd, "signature-header", &event.Header, f.event.Header)
-	cli.Set(cmd, "secret-file", &event.Secret, f.event.Secret)
-	cli.Set(cmd, "when", &event.When, f.event.When)
-	cli.Set(cmd, "conversation", &event.Conversation, f.event.Conversation)
-	cli.Set(cmd, "max-per-hour", &event.MaxPerHour, f.event.MaxPerHour)
-	cli.Set(cmd, "retry-failed", &event.RetryFailed, f.event.RetryFailed)
+	edit.Set(cmd, "signature-header", &event.Header, f.event.Header)
+	edit.Set(cmd, "secret-file", &event.Secret, f.event.Secret)
+	edit.Set(cmd, "when", &event.When, f.event.When)
+	edit.Set(cmd, "conversation", &event.Conversation, f.event.Conversation)
+	edit.Set(cmd, "max-per-hour", &event.MaxPerHour, f.event.MaxPerHour)
+	edit.Set(cmd, "retry-failed", &event.RetryFailed, f.event.RetryFailed)
 
 	if (event.Verify == "hmac") != (event.Header != "") {
 		return nil, cli.UsageError("--verify hmac and --signature-header must be used together")

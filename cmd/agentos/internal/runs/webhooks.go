@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 func webhooksCommand(a *cli.App) *cobra.Command {
@@ -56,7 +57,7 @@ The signing secret is printed once, when the webhook is created. Requests are si
 			for _, kind := range events {
 				given.Events = append(given.Events, "agentos.run."+strings.TrimPrefix(kind, "agentos.run."))
 			}
-			given.Labels, err = labelFlags(cli.WithoutEmpty(labels))
+			given.Labels, err = labelFlags(edit.WithoutEmpty(labels))
 			return cmp.Or(cli.RequireAgentIDs("--agent", given.AgentIDs...), err)
 		},
 	}
@@ -70,10 +71,10 @@ The signing secret is printed once, when the webhook is created. Requests are si
 		w := *cmp.Or(stored, new(client.Webhook))
 		clearWebhook(&w)
 
-		cli.Set(cmd, "url", &w.URL, given.URL)
-		cli.Set(cmd, "event", &w.Events, given.Events)
-		cli.Set(cmd, "agent", &w.AgentIDs, given.AgentIDs)
-		cli.Set(cmd, "label", &w.Labels, addLabels(w.Labels, given.Labels, labels))
+		edit.Set(cmd, "url", &w.URL, given.URL)
+		edit.Set(cmd, "event", &w.Events, given.Events)
+		edit.Set(cmd, "agent", &w.AgentIDs, given.AgentIDs)
+		edit.Set(cmd, "label", &w.Labels, addLabels(w.Labels, given.Labels, labels))
 		if w.URL == "" {
 			return nil, cli.UsageError("%s requires --url", cmd.CommandPath())
 		}

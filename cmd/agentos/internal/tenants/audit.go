@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/tenancy/audit"
 )
@@ -305,5 +306,5 @@ verified.`,
 			return c.PutAuditRetention(cmd.Context(), a.Tenant, client.AuditRetention{RetentionMS: ms})
 		})
 	}
-	return cli.Editing(cmd)
+	return edit.Command(cmd)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/cmd/agentos/internal/tenantimport"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
@@ -160,17 +161,17 @@ func tenantsUpdateCommand(a *cli.App) *cobra.Command {
 	}
 	var u client.TenantUpdate
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
-		if file != "" || !cli.Given(cmd, "name", retentionName) {
+		if file != "" || !edit.Given(cmd, "name", retentionName) {
 			if err := a.ReadObject(cmd, file, "tenant_update", &u); err != nil {
 				return err
 			}
 		}
-		if cli.Given(cmd, "name") {
+		if edit.Given(cmd, "name") {
 			u.Name = client.Some(name)
 		}
 		setRetention(cmd, retention, &u)
 
-		ms := cli.Member[int64](rawjson.MustMarshal(u), "run_retention_ms")
+		ms := edit.Member[int64](rawjson.MustMarshal(u), "run_retention_ms")
 		if ms > 0 && ms < aDay.Milliseconds() && !confirmed {
 			return cli.UsageError("a retention period of %v immediately and permanently deletes all older runs of %s; add "+
 				"--yes-really to confirm", time.Duration(ms)*time.Millisecond, cli.Escape(args[0]))
@@ -183,7 +184,7 @@ func tenantsUpdateCommand(a *cli.App) *cobra.Command {
 	cli.FileFlag(cmd, &file, "JSON or YAML file with the fields to change")
 
 	// The node applies an update to the stored tenant in one step, so there is nothing to read.
-	return tenantResource().Change(a, cli.Editing(cmd), func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
+	return tenantResource().Change(a, edit.Command(cmd), func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
 		return c.UpdateTenant(ctx, tenantID, u)
 	})
 }
