@@ -49,8 +49,25 @@ func (c *Change) applyTargets(route *client.Route, nodes []client.KnownPeer) err
 		}
 	}
 
+	if slices.ContainsFunc(route.Targets, hasShare) && !slices.ContainsFunc(targets, hasShare) {
+		c.promoteUnweighted(targets)
+	}
+
 	route.Targets = targets
 	return nil
+}
+
+func hasShare(target client.RouteTarget) bool { return target.Weight == nil || *target.Weight > 0 }
+
+// promoteUnweighted gives the default weight to the targets that the change lists without one. They take
+// over when a change leaves only fallbacks.
+func (c *Change) promoteUnweighted(targets []client.RouteTarget) {
+	for i := range targets {
+		unweighted := func(wanted client.RouteTarget) bool { return wanted.Weight == nil && names(wanted, targets[i]) }
+		if slices.ContainsFunc(c.Targets, unweighted) {
+			targets[i].Weight = new(1)
+		}
+	}
 }
 
 // wantedTargets returns the list of targets that the change asks for.

@@ -264,7 +264,7 @@ func TestConsent_Replacement(t *testing.T) {
 		t.Fatalf("only %d runs have reached globex", p.hanging.Load())
 	}
 	p.lead(t, "agt_removed", "--to globex"+failover)
-	p.lead(t, "agt_failing", "--to globex --to initech=0 --lost-after 5s")
+	p.lead(t, "agt_failing", "--to globex --to initech=0 --on-lost fail")
 	p.use(t, "initech", "agt_added", also)
 	p.sell(t, "globex", "agt_taken_back", tools, `"terms":{"per_run_usd":0.1}`)
 	p.buyer.Want(t, 200, "GET", "/v1/federation/catalog/globex/agt_taken_back", nil)

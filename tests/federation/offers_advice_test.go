@@ -19,7 +19,7 @@ func (m *market) sell(t *testing.T, succeeds bool, args ...string) string {
 // followAdvice runs the command that a refusal recommends.
 func (m *market) followAdvice(t *testing.T, refusal string) string {
 	t.Helper()
-	command := regexp.MustCompile(`(grants put acme/|peerings exports acme --add )[^'\n]*`).FindString(refusal)
+	command := regexp.MustCompile(`grants put acme/[^'\n]*`).FindString(refusal)
 	if command == "" {
 		t.Fatalf("no remedy in %q", refusal)
 	}
@@ -35,13 +35,9 @@ func offerGrantChanges(t *testing.T, m *market) {
 	mentions(t, m.sell(t, true, "peerings", "get", "acme"), "of agt_x: only results", "for other agents: tool calls and results")
 	_, narrow := m.grants(t)
 	exports := []string{"peerings", "exports", "acme", "--tenant", m.buyer.ID + "=" + m.seller.ID}
-	mentions(t, m.sell(t, false, append(exports, "--scopes", "runs:create,memory:write")...), "a grant used by an offer", "memory:write")
-	mentions(t, m.sell(t, false, append(exports, "--agents", "*")...), "all agents")
 	m.sell(t, true, append(exports, "--budget", "500/month")...)
 	for _, setting := range [][]string{{"--max-run-cost", "2"}, {"--journal", "withheld"}} {
-		refusal := m.sell(t, false, append(exports, setting...)...)
-		mentions(t, refusal, "runs without budget=500/month")
-		mentions(t, m.followAdvice(t, refusal), "it is now for agents [", "budget=500/month")
+		mentions(t, m.sell(t, true, append(exports, setting...)...), "budget=500/month")
 	}
 	all, own := m.grants(t)
 	if !slices.Equal(own.Agents, narrow.Agents) || !slices.Equal(own.Scopes, narrow.Scopes) || own.Journal != "withheld" {

@@ -182,7 +182,8 @@ func offerPrices(t *testing.T, m *market) {
 	m.buyer.Want(t, 409, "POST", "/v1/federation/catalog/globex/agt_x:use", harness.JSON(`{"use":{"expect_terms":{"per_run_usd":0.02}}}`))
 
 	m.add(t, true, "agt_x", "--per-run", "0.05", "--from", time.Now().Add(time.Hour).Format(time.RFC3339))
-	mentions(t, m.offers(t, true, "use", "globex/agt_x", "--announced", "--no-redact"), "announced", "sent unredacted")
+	mentions(t, m.offers(t, true, "use", "globex/agt_x", "--no-redact"), "sent unredacted", "accepted terms stay")
+	mentions(t, m.offers(t, true, "use", "globex/agt_x", "--announced"), "announced", "sent unredacted")
 	completes("0.03")
 	mentions(t, m.add(t, true, "agt_x", "--per-run", "0.05"), "$0.05")
 	refused("price_changed", "$0.05", "$0.03") // the announced price was accepted only from its date on

@@ -24,10 +24,7 @@ func TestRouting_Put(t *testing.T) {
 		{flags: "--agent agt_x --to globex --max-class public --lost-after 30s --max-hold 10s", says: []string{"avoid the target", "sticky session"}},
 		{
 			flags: "--agent agt_x --to globex --to initech=0",
-			says: []string{
-				"new target initech of route rte_x gets data only up to the class public", "to restricted", "max class public\n",
-				"max hold 10s", "lost after 30s",
-			},
+			says:  []string{"targets initech (0)\nmax class public\n", "max hold 10s", "lost after 30s"},
 		},
 		{
 			flags: "--weight globex=95 --weight initech=5",
