@@ -9,7 +9,7 @@ import (
 // The card's description may be the system prompt, so it must not replace the seller's.
 func TestA2A_DescriptionKept(t *testing.T) {
 	v := newTravel(t, "--description", "Books trips.")
-	v.contains(v.connect(0), "description Books trips.")
+	v.contains(v.connect(0), "description   Books trips.")
 }
 
 // The check ends with a complete command, after which it has nothing left to recommend.

@@ -76,7 +76,7 @@ func (h *historyCase) wantOutput(got string, parts ...string) {
 
 func (h *historyCase) setRetention(period string) string {
 	h.t.Helper()
-	return h.cli("tenants", "update", h.tenant.ID, "--run-retention", period)
+	return h.cli("tenants", "update", h.tenant.ID, "--run-retention", period, "--yes-really")
 }
 
 // complete returns the id of a new run that has ended.
