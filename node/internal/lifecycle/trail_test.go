@@ -242,7 +242,8 @@ func TestTrail_Replacement(t *testing.T) {
 				wantList(t, "passed over", passedBy(last), "globex "+code+" sent")
 
 				trail, _ := m.trailOf(m.buyer, first.ID)
-				if !slices.Contains(trail, "run.replace globex") || code == "lost" && !slices.Contains(trail, "run.abandon globex") {
+				lacksLoss := code == "lost" && !slices.Contains(trail, "run.abandon globex")
+				if lacksLoss || !slices.Contains(trail, "run.replace globex") {
 					t.Errorf("got the records %q, want those of a replaced run", trail)
 				}
 				trail, _ = m.trailOf(m.buyer, last.ID)
