@@ -10,7 +10,8 @@ import (
 
 // routeWarnings returns everything that may be wrong with one route.
 func (c *call) routeWarnings(route *placement.Route) []string {
-	return slices.Concat(c.protectionWarnings(route), c.targetWarnings(route), route.FailoverWarnings())
+	return slices.Concat(
+		c.protectionWarnings(route), c.targetWarnings(route), c.s.o.Placement.NamesakeWarnings(route), route.FailoverWarnings())
 }
 
 // protectionWarnings says where routes don't protect data as their definitions suggest. Every

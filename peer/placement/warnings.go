@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/peer/registry"
 )
 
 // maxOverlaps limits the overlaps that one response describes: 200 routes can have 19,900.
@@ -36,6 +39,31 @@ func (p *Placer) OverlapWarnings(ctx context.Context, tenantID string, given ...
 	}
 	if len(overlaps) > maxOverlaps {
 		warnings = append(warnings, fmt.Sprintf("Only %d of %d overlaps are shown.", maxOverlaps, len(overlaps)))
+	}
+	return warnings
+}
+
+// NamesakeWarnings warns of targets that name a member by a name that a peer's node has too. Such a
+// target can take runs, but the peer may have been meant.
+func (p *Placer) NamesakeWarnings(route *Route) (warnings []string) {
+	for i := range route.Targets {
+		t := &route.Targets[i]
+		if t.StackID == "" || t.qualified() || len(p.membersOf(t)) == 0 {
+			continue
+		}
+
+		var names []string
+		for _, node := range p.o.Peers.ByName(nil, []string{t.StackID}) {
+			if node.State == registry.PeerAdmitted && node.Source != registry.FromMember {
+				names = append(names, node.Organization+"/"+t.StackID)
+			}
+		}
+
+		slices.Sort(names)
+		if len(names) > 0 {
+			warnings = append(warnings, fmt.Sprintf("The node name %s is ambiguous, so route %s sends runs only to this cluster's node; "+
+				"for a peer's, use one of %s.", t.StackID, route.ID, strings.Join(names, ", ")))
+		}
 	}
 	return warnings
 }

@@ -17,8 +17,8 @@ var (
 )
 
 // submitConsoleForm signs in with a tenant's key, opens a page, and submits its form that contains a text.
-// Like a browser, it sends what the form has preselected, except for the entered values.
-func submitConsoleForm(t *testing.T, tenant *harness.Tenant, path, containing string, entered url.Values) {
+// Like a browser, it sends what the form has preselected, except for the entered values. It returns the next page.
+func submitConsoleForm(t *testing.T, tenant *harness.Tenant, path, containing string, entered url.Values) string {
 	t.Helper()
 	browser := tenant.As("")
 	cookie := "none=0"
@@ -41,12 +41,15 @@ func submitConsoleForm(t *testing.T, tenant *harness.Tenant, path, containing st
 		}
 
 		action, _, _ := strings.Cut(path, "?")
-		if a := post(action, values); a.Status >= 400 {
+		a := post(action, values)
+		if a.Status >= 400 {
 			t.Fatalf("%s: got %d %s, want the form accepted", path, a.Status, a.Body)
 		}
-		return
+		return string(a.Body)
 	}
+
 	t.Fatalf("%s: got %s, want a form with %q", path, page, containing)
+	return ""
 }
 
 // preselectedValues returns what a browser sends for a form that nobody has edited.
