@@ -76,6 +76,7 @@ func TestRuns_away(t *testing.T) {
 // Requirements: P3.
 func TestPeers_usable(t *testing.T) {
 	const peer = `{"stack_id":"stk_g","organization":"globex","source":"peering","peering_id":"prg_1","state":"%s","reachable":%s,"agreement":{"usable":true},
+		"verdict":{"code":"ok"},
 		"capabilities":{"grants":[{"tenant_id":"tnt_a","local_tenant_id":"tnt_b","scopes":["runs:create","runs:read"],"agents":["agt_x"],"quotas":{"max_concurrent_runs":5},"max_data_classification":"internal"}]}}`
 	for _, c := range []struct{ state, reachable, usable, ping string }{
 		{"admitted", "true", "yes", "No way"},

@@ -38,7 +38,8 @@ func (d *decision) unknown() {
 		case at < 0 && t.StackID != "":
 			o.fail(run.VerdictUnknownNode, "peering", missing, "No node with the name %s was found.", t.place())
 		case at < 0:
-			o.fail(run.VerdictNotPaired, "peering", missing, "This cluster is not paired with %s.", t.Organization)
+			o.fail(run.VerdictNotPaired, "peering", missing,
+				"This cluster is not paired with %s; pair with it, or remove the target.", t.Organization)
 		case d.in.Unmet[at].State == registry.PeerSuspended:
 			o.fail(run.VerdictSuspended, "peering", missing, "The peering with %s is suspended.", t.Organization)
 		default:

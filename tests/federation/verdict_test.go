@@ -51,8 +51,8 @@ func (w *verdictWorld) wantEverywhere(t *testing.T, seller, code, remedy string)
 }
 
 func (w *verdictWorld) addsUnacceptedFallback(t *testing.T) {
-	saved := submitConsoleForm(t, w.buyer, "/console/routes/"+verdictRoute, "new_target",
-		url.Values{"f.new_target.name": {"initech"}, "f.new_target.weight": {"0"}})
+	saved := submitConsoleForm(t, w.buyer, "/console/routes/"+verdictRoute, `name="editor"`,
+		url.Values{"do": {"save"}, "new_target.name": {"initech"}, "new_target.weight": {"0"}})
 	mentions(t, saved, "Saved.", `Runs are refused until you <a href="/console/catalog/initech/agt_x">accept the price`)
 
 	w.wantEverywhere(t, "initech", "terms_not_accepted", "agentos offers use initech/agt_x")
@@ -83,13 +83,13 @@ func (w *verdictWorld) showsDrain(t *testing.T) {
 	outputAt(t, w.globex.Cluster, w.globex.tenant.Root.Key, "cluster drain stk_globex")
 	w.wantEverywhere(t, "globex", "not_ready", "agentos peers check globex")
 
-	outputAt(t, w.globex.Cluster, w.globex.tenant.Root.Key, "cluster undrain stk_globex")
+	outputAt(t, w.globex.Cluster, w.globex.tenant.Root.Key, "cluster drain stk_globex --undo")
 	w.awaitOutput(t, "peers get globex", "usable yes")
 }
 
 func (w *verdictWorld) showsMissingAgent(t *testing.T) {
-	saved := submitConsoleForm(t, w.buyer, "/console/routes/"+verdictRoute, "new_target",
-		url.Values{"f.new_target.name": {"local"}, "f.new_target.weight": {"0"}})
+	saved := submitConsoleForm(t, w.buyer, "/console/routes/"+verdictRoute, `name="editor"`,
+		url.Values{"do": {"save"}, "new_target.name": {"local"}, "new_target.weight": {"0"}})
 
 	const reason = "The agent agt_x is not hosted here."
 	mentions(t, saved, `data-status="agent missing"`, reason)
@@ -98,7 +98,7 @@ func (w *verdictWorld) showsMissingAgent(t *testing.T) {
 }
 
 func (w *verdictWorld) removesFormerPeer(t *testing.T) {
-	outputAt(t, w.Cluster, w.buyer.Root.Key, "peerings delete initech --yes")
+	outputAt(t, w.Cluster, w.buyer.Root.Key, "peerings delete initech")
 
 	remedy := "routes set " + verdictRoute + " --to globex --to local=0"
 	w.awaitOutput(t, "routes get "+verdictRoute, "Remedy: agentos "+remedy)
