@@ -183,7 +183,7 @@ func TestSkew_Versions(t *testing.T) {
 		h.goesThrough(stubs[name])
 	}
 	for _, c := range []struct{ name, usable, lacks, missing, why, check, detail string }{
-		{"bare", "yes", "origin_run_ids", "origin_run_ids", "not supported by the peer", "capabilities", "The node lacks origin_run_ids (not supported by the peer)."},
+		{"bare", "no", "origin_run_ids", "origin_run_ids", "not supported by the peer", "capabilities", "The node lacks origin_run_ids (not supported by the peer)."},
 		{"next", "no", "contract", "agreement:stk_next", "the peer requires at least 2.0, but this cluster supports up to 1.2: upgrade this cluster", "agreement", "Negotiation with the peer failed: contract (the peer requires at least 2.0, but this cluster supports up to 1.2: upgrade this cluster)."},
 		{"past", "no", "contract", "agreement:stk_past", "the peer supports up to 1.1, but this cluster requires at least 1.2: the peer must upgrade", "agreement", "Negotiation with the peer failed: contract (the peer supports up to 1.1, but this cluster requires at least 1.2: the peer must upgrade)."},
 		{"apart", "no", "tenant_isolation", "agreement:stk_apart", "not supported by the peer", "agreement", "Negotiation with the peer failed: tenant_isolation (not supported by the peer)."},

@@ -98,7 +98,7 @@ func (w *verdictWorld) showsMissingAgent(t *testing.T) {
 }
 
 func (w *verdictWorld) removesFormerPeer(t *testing.T) {
-	outputAt(t, w.Cluster, w.buyer.Root.Key, "peerings delete initech")
+	outputAt(t, w.Cluster, w.buyer.Root.Key, "peerings delete initech --yes-really")
 
 	remedy := "routes set " + verdictRoute + " --to globex --to local=0"
 	w.awaitOutput(t, "routes get "+verdictRoute, "Remedy: agentos "+remedy)

@@ -142,18 +142,29 @@ func (p *Placements) read(k state.Keys) (*PlacedRun, error) {
 
 	placed.Target = *f.Target()
 	placed.Target.RouteID = f.RouteID
-	placed.Obstructed = st.Status == run.Failed && isObstructed(f)
-	return placed, nil
+	if st.Status == run.Failed {
+		placed.Obstructed, err = isObstructed(p.snapshot, st, f)
+	}
+	return placed, err
 }
 
-// isObstructed reports whether a run's target was lost, never took the run, or refused it for a price or a budget.
-func isObstructed(f *run.Forwarding) bool {
-	if f.Phase != run.Held {
-		return f.Lost
+// isObstructed reports whether a failed run's target was lost, never took the run, or refused it for a price
+// or a budget.
+func isObstructed(r storage.Reader, st *state.State, f *run.Forwarding) (obstructed bool, err error) {
+	if f.Phase == run.Held {
+		last := f.LastRefusal
+		return last == nil || last.Code == fault.Unavailable || last.Reason != "" || last.ResetsAt != nil, nil
+	}
+	if !f.Lost {
+		return false, nil
 	}
 
-	last := f.LastRefusal
-	return last == nil || last.Code == fault.Unavailable || last.Reason != "" || last.ResetsAt != nil
+	// A run that was given up for a failed model call is also recorded as lost.
+	err = st.ReadEvents(r, st.Sequence, st.Sequence, func(v *event.View) error {
+		obstructed = history.DecodePayload[payload.RunFailed](v).Error.Details["reason"] != "model_failed"
+		return nil
+	})
+	return obstructed, err
 }
 
 // keptByOrigin reports whether the tenant's own budget or policy, and no target, has kept a run from starting.

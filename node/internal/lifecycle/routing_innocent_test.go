@@ -177,7 +177,7 @@ func TestSticky_MarkAndFailedTurn(t *testing.T) {
 	})
 }
 
-// A seller that has no room for any run refuses a turn until its deadline, without ever failing it.
+// A seller that has no room for any run would refuse a turn until its deadline, so the conversation moves at once.
 func TestSticky_MarkAndRefusedTurn(t *testing.T) {
 	inRoutingMarket(t, plan{}, func(m *routingMarket) {
 		globex, _ := m.trade(onFailure("avoid"), 1, 0)
@@ -191,7 +191,7 @@ func TestSticky_MarkAndRefusedTurn(t *testing.T) {
 		m.w.must(err)
 		<-time.After(markArrives)
 
-		m.wantPlaces("a refused turn", m.places(m.buyer, 3, turnOf(0, "desk")), "-", "initech", "initech")
+		m.wantPlaces("a refused turn", m.places(m.buyer, 3, turnOf(0, "desk")), "initech", "initech", "initech")
 	})
 }
 
