@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/nexixai/agentos/api/internal/impact"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -103,7 +104,7 @@ func (c *call) updateTenant() error {
 
 // completeTokenBudget gives the token budget of a tenant's update the stored limits that it omits.
 func (c *call) completeTokenBudget(tenantID string, sent json.RawMessage, u *tenancy.QuotasUpdate) error {
-	if u.Models.TokenBudget.Value == nil {
+	if budget := u.Models.TokenBudget.Value; budget == nil || budget.Window == "" { // the update refuses the latter
 		return nil
 	}
 
@@ -121,7 +122,7 @@ func (c *call) completeTokenBudget(tenantID string, sent json.RawMessage, u *ten
 	return err
 }
 
-// storedQuotas returns the limits of a tenant that a put keeps, and makes the call's write conditional on them.
+// storedQuotas returns a tenant's quotas, and makes the call's write conditional on them.
 func (c *call) storedQuotas(tenantID string) (tenancy.Quotas, error) {
 	t, _, err := c.s.o.Tenants.ReadTenant(c.ctx(), latest(), tenantID)
 	if err != nil {
@@ -129,11 +130,7 @@ func (c *call) storedQuotas(tenantID string) (tenancy.Quotas, error) {
 	}
 
 	c.basedOn(t.UpdatedAt)
-	kept := t.Quotas
-	if budget := kept.Models.TokenBudget; budget != nil { // the window is no limit, and a budget must name it
-		kept.Models.TokenBudget = &tenancy.TokenBudget{MaxTokens: budget.MaxTokens, MaxCostUSD: budget.MaxCostUSD}
-	}
-	return kept, nil
+	return t.Quotas, nil
 }
 
 // setTenantStatus returns a handler that sets a tenant's status.
@@ -169,6 +166,14 @@ func (c *call) putQuotas() error {
 	sent, err := c.wrapped("quota_config")
 	if err != nil {
 		return err
+	}
+
+	var named tenancy.Quotas
+	if err := c.part("quota_config", sent, &named); err != nil {
+		return err
+	}
+	if budget := named.Models.TokenBudget; budget != nil && budget.Window == "" {
+		return fault.Invalid("quota_config.models.token_budget.window", "window must be minute, hour, day or month.")
 	}
 
 	var t *tenancy.Tenant

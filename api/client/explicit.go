@@ -162,10 +162,3 @@ func sent[T comparable](value T, explicit bool) *T {
 	}
 	return &value
 }
-
-func received[T any](member *T) (value T, present bool) {
-	if member == nil {
-		return value, false
-	}
-	return *member, true
-}

@@ -66,7 +66,6 @@ func schemaNames() map[string]string {
 		"Replay":             "RunReplay.replay",
 		"RequestAcceptance":  "PeeringRequestAccept",
 		"Resolve":            "CallResolve.resolve",
-		"RouteDefinition":    "Route",
 		"RouteExplanation":   "ExplainAnswer",
 		"RouteStats":         "RouteStatsAnswer.route_stats",
 		"RunMessages":        "RunContextAnswer.context",

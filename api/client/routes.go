@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // Route is a tenant's rule for where runs are placed. The node sets its tenant and its times. In a
@@ -42,46 +44,38 @@ type Route struct {
 	Sticky string `json:"sticky,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
-	// Explicit names the fields whose zero value turns them off in a put. GetRoute and PutRoute set it
-	// in their results, so that a put of a changed result means what it says.
+	// Explicit names the fields whose zero value is sent, and turns them off. Reading a route sets it.
 	Explicit RouteFields `json:"-"`
 }
 
 // RouteFields selects among the fields of a Route with the same names.
 type RouteFields struct{ Redact, NoClientTools, AdoptTimeout, RestoreValues bool }
 
-// RouteDefinition is the JSON form of a Route, which tells a setting that is off from one that is omitted.
-type RouteDefinition struct {
-	Route
-	Redact        *string `json:"redact,omitempty"`
-	NoClientTools *bool   `json:"no_client_tools,omitempty"`
-	AdoptTimeout  *bool   `json:"adopt_timeout,omitempty"`
-	RestoreValues *bool   `json:"restore_values,omitempty"`
-}
+// plainRoute lacks the methods that encode and decode a Route.
+type plainRoute Route
 
-// Definition returns the route as a put sends it.
-func (r *Route) Definition() RouteDefinition {
-	return RouteDefinition{
-		Route:         *r,
-		Redact:        sent(r.Redact, r.Explicit.Redact),
-		NoClientTools: sent(r.NoClientTools, r.Explicit.NoClientTools),
-		AdoptTimeout:  sent(r.AdoptTimeout, r.Explicit.AdoptTimeout),
-		RestoreValues: sent(r.RestoreValues, r.Explicit.RestoreValues),
-	}
-}
+// MarshalJSON implements json.Marshaler.
+func (r Route) MarshalJSON() ([]byte, error) { return encodeExplicit(plainRoute(r)) }
 
-// AsRoute is the inverse of Route.Definition. It returns nil for nil.
-func (d *RouteDefinition) AsRoute() *Route {
-	if d == nil {
-		return nil
+// UnmarshalJSON implements json.Unmarshaler. A class limit that is null or empty becomes restricted, which
+// removes the limit in a put.
+func (r *Route) UnmarshalJSON(text []byte) error {
+	if err := decodeExplicit(text, (*plainRoute)(r)); err != nil {
+		return err
 	}
 
-	r := d.Route
-	r.Redact, r.Explicit.Redact = received(d.Redact)
-	r.NoClientTools, r.Explicit.NoClientTools = received(d.NoClientTools)
-	r.AdoptTimeout, r.Explicit.AdoptTimeout = received(d.AdoptTimeout)
-	r.RestoreValues, r.Explicit.RestoreValues = received(d.RestoreValues)
-	return &r
+	var named struct {
+		Targets []struct {
+			MaxClass Opt[string] `json:"max_data_classification"`
+		} `json:"targets"`
+	}
+	err := strictjson.Unmarshal(text, &named)
+	for i, target := range named.Targets {
+		if target.MaxClass == Some("") && !r.Targets[i].Local {
+			r.Targets[i].MaxDataClassification = "restricted"
+		}
+	}
+	return err
 }
 
 // RouteMatch says which runs a route applies to; a field that is left out matches every run. RequiredCapabilities are what each
@@ -139,8 +133,7 @@ func (r *Route) MaxClassFor(organization string) string {
 
 // GetRoute returns one route.
 func (c *Client) GetRoute(ctx context.Context, routeID string) (*Route, error) {
-	d, err := get[RouteDefinition](ctx, c, "route", "/v1/federation/routes/{route_id}", routeID)
-	return d.AsRoute(), err
+	return get[Route](ctx, c, "route", "/v1/federation/routes/{route_id}", routeID)
 }
 
 // Routes lists the tenant's routes by id.
@@ -150,9 +143,7 @@ func (c *Client) Routes() *List[Route] {
 
 // PutRoute creates a route, or replaces the one with this id.
 func (c *Client) PutRoute(ctx context.Context, routeID string, r Route) (*Route, error) {
-	body := map[string]RouteDefinition{"route": r.Definition()}
-	d, err := change[RouteDefinition](ctx, c, http.MethodPut, "route", "/v1/federation/routes/{route_id}", body, routeID)
-	return d.AsRoute(), err
+	return change[Route](ctx, c, http.MethodPut, "route", "/v1/federation/routes/{route_id}", map[string]Route{"route": r}, routeID)
 }
 
 // DeleteRoute removes a route; runs that it has already placed stay where they are.

@@ -47,7 +47,7 @@ func TestGrantBudget_EarlierSales(t *testing.T) {
 	putBudget := func(b *client.GrantBudget) {
 		t.Helper()
 		exports := result(m.seller.GetPeering(t.Context(), m.peeringID))(t).Exports
-		exports[0].Quotas = &client.GrantQuotas{Budget: b}
+		exports[0].Quotas = &client.GrantQuotas{Budget: b, Explicit: client.GrantQuotaFields{Budget: true}}
 		result(m.seller.PutExports(t.Context(), m.peeringID, exports))(t)
 	}
 

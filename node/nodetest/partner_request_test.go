@@ -90,7 +90,9 @@ func (r *resale) ignoresEffort(t *testing.T) {
 	r.supplier.put(t, "agt_resold", recordedModel)
 	r.seller.passOn(t, r.supplier, "agt_resold", `"terms":{"per_million_output_usd":1,"cap_usd":0.1}`)
 	for _, agentID := range []string{"agt_local", "agt_resold"} {
-		for price, want := range map[string]string{`"per_run_usd":0.5`: "", `"per_million_output_usd":2`: "high"} {
+		for price, want := range map[string]string{
+			`"per_run_usd":0.5,"per_million_output_usd":0`: "", `"per_run_usd":0,"per_million_output_usd":2`: "high",
+		} {
 			r.seller.sell(t, r.buyer, agentID, `"terms":{"subcontracts":true,`+price+`}`, client.OfferUse{})
 			if got := r.chat(t, agentID, greeting+`,"reasoning_effort":"high"`).ReasoningEffort; got != want {
 				t.Errorf("%s with %s: got the effort %q, want %q", agentID, price, got, want)

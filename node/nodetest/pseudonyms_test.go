@@ -110,7 +110,10 @@ func TestPseudonyms(t *testing.T) {
 
 func (s *shop) hidesCustomer(t *testing.T, supplier trader, agentID string) {
 	const ann = "ann@smith.example"
-	offer := client.NewOffer{AgentID: agentID, CustomerID: "tnt_smith_" + agentID, Terms: &client.Terms{Subcontracts: true}}
+	offer := client.NewOffer{
+		AgentID: agentID, CustomerID: "tnt_smith_" + agentID, Terms: &client.Terms{Subcontracts: true},
+		Explicit: client.OfferFields{Terms: true},
+	}
 	smith := s.sellTo(t, offer)
 	offer.CustomerID = "tnt_jones_" + agentID
 	jones := s.sellTo(t, offer)
@@ -156,6 +159,7 @@ func (s *shop) answersAsColleague(t *testing.T, smith trader, agentID string) {
 func (s *shop) optsIn(t *testing.T, supplier trader, agentID string) {
 	offer := client.NewOffer{
 		AgentID: agentID, CustomerID: "tnt_early", Terms: &client.Terms{Subcontracts: true}, Pseudonymous: new(false),
+		Explicit: client.OfferFields{Terms: true},
 	}
 	early := s.sellTo(t, offer)
 	early.run(t, agentID, fromUser("ann", putNote("kept")))

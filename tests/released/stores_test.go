@@ -157,6 +157,7 @@ func openFixture(t *testing.T, version int, server *receiver) {
 	}
 	if version >= 22 {
 		checkUsersMemory(t, tenant)
+		checkKeptPeriod(t, tenant)
 		checkActedRun(t, tenant, m.Acted)
 	}
 }

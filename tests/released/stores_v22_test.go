@@ -11,7 +11,8 @@ import (
 const notesTools = `"tool_ids":["tool.kv.put","tool.kv.get"]`
 
 // version22 adds a user's memory at an agent that names no owner, an agent that shares its memory, options that
-// are turned off, a tool with a key in its URL, a run that has acted, and one that has passed over a target.
+// are turned off, a tool with a key in its URL, a run that has acted, one that has passed over a target, and
+// the retention period of a deleted agent.
 func (w *fixtureWriter) version22() {
 	w.put(w.tenant, "/v1/agents/agt_diary", `{"agent":{`+notesTools+`}}`)
 	w.put(w.tenant, "/v1/agents/agt_sharing", `{"agent":{"memory_owner":"tenant",`+notesTools+`}}`)
@@ -35,6 +36,19 @@ func (w *fixtureWriter) version22() {
 	w.put(w.tenant, "/v1/federation/routes/rte_passing", `{"route":{"match":{"labels":{"team":"passing"}},
 		"targets":[{"organization":"umbrella"},{"local":true,"weight":0}]}}`)
 	w.finish(w.tenant.Ask(w.t, "agt_diary", "hello", `"context":{"labels":{"team":"passing"}}`))
+
+	w.put(w.tenant, "/v1/agents/agt_former", `{"agent":{"run_retention_ms":3155760000000}}`)
+	w.finish(w.tenant.Ask(w.t, "agt_former", "hello"))
+	w.tenant.Want(w.t, 204, "DELETE", "/v1/agents/agt_former", nil)
+}
+
+// checkKeptPeriod checks that a new agent would get the period of the deleted agent's runs.
+func checkKeptPeriod(t *testing.T, tenant *harness.Client) {
+	t.Helper()
+	plan := tenant.Want(t, 200, "POST", "/v1/agents/agt_former:plan", `{"agent":{}}`)
+	if !strings.Contains(string(plan.Body), "3155760000000") {
+		t.Errorf("got the plan %s, want the period of the deleted agent", plan.Body)
+	}
 }
 
 func asUser(userID string) string { return fmt.Sprintf(`"context":{"user_id":%q}`, userID) }

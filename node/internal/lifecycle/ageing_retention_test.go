@@ -17,7 +17,8 @@ import (
 // expiring is the model of a tenant's periods and runs.
 type expiring struct {
 	*aged
-	periods map[string]time.Duration // by agent that exists, and the tenant's under ""
+	periods map[string]time.Duration // by agent, also a deleted agent, and the tenant's under ""
+	exists  map[string]bool
 	runs    []*expiringRun
 	deleted int
 }
@@ -54,7 +55,8 @@ func (e *expiring) check() {
 func (e *expiring) step(random *rand.Rand) {
 	agentID := []string{"agt_a", "agt_b", "agt_c"}[random.IntN(3)]
 	period := []time.Duration{0, 10 * time.Second, 20 * time.Second, 100 * time.Second}[random.IntN(4)]
-	_, exists := e.periods[agentID]
+	exists := e.exists[agentID]
+	hasRuns := slices.ContainsFunc(e.runs, func(r *expiringRun) bool { return r.agentID == agentID })
 	waiting := slices.IndexFunc(e.runs, func(r *expiringRun) bool { return r.ended.IsZero() })
 
 	switch n := random.IntN(20); {
@@ -63,12 +65,20 @@ func (e *expiring) step(random *rand.Rand) {
 	case n == 1:
 		e.setPeriod(busyTenantID, period)
 		e.periods[""] = period
-	case n < 4 || !exists:
+	case n == 2, !exists && n%2 == 0: // a put that doesn't name the period
+		_, err := e.admin.PutAgent(e.ctx(), agentID, client.Agent{ModelRef: "tier:fast", ToolIDs: []string{"tool.ask"}})
+		e.must(err)
+		e.exists[agentID] = true
+		if !exists && !hasRuns {
+			delete(e.periods, agentID)
+		}
+	case n == 3, !exists:
 		e.putAgent(e.admin, agentID, period)
+		e.exists[agentID] = true
 		e.periods[agentID] = period
 	case n == 4:
 		e.must(e.admin.DeleteAgent(e.ctx(), agentID))
-		delete(e.periods, agentID)
+		e.exists[agentID] = false
 	case n < 8 && waiting >= 0:
 		_, err := e.admin.CancelRun(e.ctx(), e.runs[waiting].id)
 		e.must(err)
@@ -85,11 +95,12 @@ func (e *expiring) step(random *rand.Rand) {
 }
 
 // The search for expired runs doesn't come back to what it has passed. No run may go early or late for
-// that reason, whichever periods are shortened, lengthened or removed, and whenever a run ends.
+// that reason, whichever periods are shortened, lengthened or removed, and whenever a run ends. A put
+// that omits an agent's period, or the agent's deletion, changes no run's period.
 func TestAgeing_RetentionIsExact(t *testing.T) {
 	random := seed.Rand(t)
 	inAged(t, func(a *aged) {
-		e := &expiring{aged: a, periods: map[string]time.Duration{}}
+		e := &expiring{aged: a, periods: map[string]time.Duration{}, exists: map[string]bool{}}
 		for range form.Pick(300, 5000) {
 			e.step(random)
 			a.wait(0)
@@ -103,6 +114,27 @@ func TestAgeing_RetentionIsExact(t *testing.T) {
 
 		if e.deleted == 0 {
 			a.t.Error("got no deleted run, want many")
+		}
+	})
+}
+
+// A customer's runs keep the period of a sold agent that has been deleted.
+func TestAgeing_FollowedPeriodOfDeletedAgent(t *testing.T) {
+	inAged(t, func(a *aged) {
+		a.putAgent(a.admin, plainAgent, year)
+		_, access, err := a.operator.AddCustomerOffer(a.ctx(), client.NewOffer{
+			TenantID: busyTenantID, AgentID: plainAgent, CustomerID: "tnt_follower", Terms: &client.Terms{},
+		})
+		a.must(err)
+
+		a.setPeriod(busyTenantID, time.Minute)
+		customer := a.client(access.Secret)
+		runID := a.run(customer, plainAgent, "/say done")
+		a.must(a.admin.DeleteAgent(a.ctx(), plainAgent))
+
+		a.wait(2 * time.Hour)
+		if !a.has(customer, runID) {
+			a.t.Error("got the customer's run deleted after two hours, want it kept for a year")
 		}
 	})
 }

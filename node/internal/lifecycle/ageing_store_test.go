@@ -63,6 +63,7 @@ func periodMS(d time.Duration) *int64 {
 func (a *aged) putAgent(c *client.Client, agentID string, period time.Duration) {
 	_, err := c.PutAgent(a.ctx(), agentID, client.Agent{
 		Name: agentID, ModelRef: "tier:fast", ToolIDs: []string{"tool.wait", "tool.ask"}, RunRetentionMS: periodMS(period),
+		Explicit: client.AgentFields{RunRetentionMS: true},
 	})
 	a.must(err)
 }

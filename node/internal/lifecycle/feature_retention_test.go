@@ -15,7 +15,7 @@ var _ = register(feature{
 	counters: []string{"expired runs"},
 	// The client gives each run an idempotency key, which would keep it for a day.
 	configure: func(d *draw) { d.plan.unkeyed = d.chance(80) },
-	actions:   []action{{2, setRetention}},
+	actions:   []action{{2, setRetention}, {1, omitAgentPeriod}},
 	atRest:    countExpiredRuns,
 })
 
@@ -26,6 +26,34 @@ func setRetention(d *draw) step {
 		_, err := w.orgs[org].operator.UpdateTenant(w.ctx(), busyTenantID, update)
 		w.accepted(err)
 	}, "%s sets %s", orgNames[org], toJSON(update))
+}
+
+// omitAgentPeriod gives an agent a period, which has to survive a put that omits it, and removes the period again.
+func omitAgentPeriod(d *draw) step {
+	org := d.org()
+	return newStep(func(w *world) {
+		admin := w.orgs[org].admin
+		a, err := admin.GetAgent(w.ctx(), agentOf(org))
+		if !w.accepted(err) || len(a.HostedBy) > 0 {
+			return
+		}
+
+		putWith := func(ms *int64, named bool) *client.Agent {
+			a.RunRetentionMS = ms
+			a.Explicit.RunRetentionMS = named
+			stored, err := admin.PutAgent(w.ctx(), a.ID, *a)
+			w.accepted(err)
+			return stored
+		}
+
+		if putWith(new(int64(60_000)), true) == nil {
+			return
+		}
+		if stored := putWith(nil, false); stored != nil && stored.RunRetentionMS == nil {
+			w.violate("a put keeps the period that it omits", "%s has lost its period", a.ID)
+		}
+		putWith(nil, true)
+	}, "%s puts its agent with and without a period", orgNames[org])
 }
 
 func countExpiredRuns(w *world) {

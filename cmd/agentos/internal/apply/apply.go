@@ -12,9 +12,9 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
-	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/durable"
 	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // apply makes the planned changes, and stops at the first that fails.
@@ -112,7 +112,7 @@ func (s *session) write(ctx context.Context, one *step) error {
 }
 
 func (s *session) failure(one *step, err error) error {
-	if edit.ChangedMeanwhile(err) {
+	if tenancy.IsChanged(err) {
 		return cli.Fail(cli.ExitConflict, fmt.Errorf("failed to apply %s: it was modified on the server while this command "+
 			"was running", one.name()),
 			"run agentos diff to see the current differences")

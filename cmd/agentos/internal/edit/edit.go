@@ -5,6 +5,7 @@ package edit
 import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // attempts is how often Object reads an object that others keep changing.
@@ -32,18 +33,8 @@ func Object[T, R any](c Conn, read func() (*T, error), write func(*client.Client
 		}
 
 		written, err := write(c.With(condition), stored)
-		if !ChangedMeanwhile(err) || attempt == attempts {
+		if !tenancy.IsChanged(err) || attempt == attempts {
 			return written, err
 		}
 	}
-}
-
-// ChangedMeanwhile reports whether err refuses a write because of its precondition.
-func ChangedMeanwhile(err error) bool {
-	if !fault.Is(err, fault.Conflict) {
-		return false
-	}
-
-	field := fault.Of(err).Details["field"]
-	return field == "If-Match" || field == "If-None-Match"
 }

@@ -42,25 +42,15 @@ next target. --on-lost replace does that for a run whose peer is lost. A replace
   agentos routes put rte_eu --file route.yaml`,
 	})
 
-	definitions := cli.Resource[client.RouteDefinition]{
+	definitions := cli.Resource[client.Route]{
 		Noun: "route", Argument: "one route id", WriteRole: cli.RoleTenantAdmin,
-		Printer: func(_ context.Context, c *cli.Conn, v *client.RouteDefinition) error {
+		Printer: func(_ context.Context, c *cli.Conn, v *client.Route) error {
 			a.WarnOfApply(v.ID, v.ManagedBy)
-			return a.PrintResponse(c, func(t *cli.Table) { routeRows(t, &v.Route) })
+			return a.PrintResponse(c, func(t *cli.Table) { routeRows(t, v) })
 		},
 	}
-	clear := func(v *client.RouteDefinition) { v.ID, v.TenantID, v.ManagedBy = "", "", "" }
-	return definitions.PutOrFlags(a, cmd, clear, putRouteDefinition)
-}
-
-func putRouteDefinition(
-	c *client.Client, ctx context.Context, routeID string, v client.RouteDefinition,
-) (*client.RouteDefinition, error) {
-	stored, err := c.PutRoute(ctx, routeID, *v.AsRoute())
-	if err != nil {
-		return nil, err
-	}
-	return new(stored.Definition()), nil
+	clear := func(v *client.Route) { v.ID, v.TenantID, v.ManagedBy = "", "", "" }
+	return definitions.PutOrFlags(a, cmd, clear, (*client.Client).PutRoute)
 }
 
 func routesSetCommand(a *cli.App) *cobra.Command {
