@@ -97,7 +97,7 @@ func (o *ordering) putRoute(t *testing.T, ruleset string) uint64 {
 		Match: client.RouteMatch{AgentID: summarizer}, Targets: []client.RouteTarget{{Organization: "globex"}}, Redact: ruleset,
 		Explicit: client.RouteFields{Redact: true},
 	}
-	return o.change(t, "PUT", "/v1/federation/routes/rte_globex", `{"route":%s}`, jsonOf(t, route.Definition()))
+	return o.change(t, "PUT", "/v1/federation/routes/rte_globex", `{"route":%s}`, jsonOf(t, route))
 }
 
 func (o *ordering) putRuleset(t *testing.T, members string) {

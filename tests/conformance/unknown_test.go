@@ -61,6 +61,14 @@ func isAboutUnknown(a harness.Answer) bool {
 	return a.Status == http.StatusBadRequest && strings.HasPrefix(a.Str("error.message"), "Unknown field")
 }
 
+// describedInWords lists the objects whose schemas take any name only because their fields are defined elsewhere.
+func describedInWords() []string {
+	return []string{
+		"agent", "run_request", "replay.agent", "schedule.run_request", "tool.config.oauth", "tool.config.operations[0]",
+		"forward.origin.conversation", "forward.run_request.input.messages[0]",
+	}
+}
+
 // configField finds the member of a tool's config in a path.
 var configField = regexp.MustCompile(`^tool\.config\.(\w+)`)
 
@@ -76,8 +84,8 @@ func (g *generated) probes(r request) []conformance.Probe {
 	probes := conformance.Probes(g.free.Body(), g.returnedBody(), g.body(r))
 	for i := range probes {
 		p := &probes[i]
-		if slices.Contains([]string{"agent.", "run_request."}, strings.TrimSuffix(p.Path, conformance.UnknownName)) {
-			p.Free = false // the schema of :try refers to those of other operations only in words
+		if slices.Contains(describedInWords(), strings.TrimSuffix(p.Path, "."+conformance.UnknownName)) {
+			p.Free = false
 		}
 		if strings.HasPrefix(p.Path, "prices.models.k.") { // only an entry in the node's own form is strict
 			p.Body = strings.Replace(p.Body, `"output_usd_per_million":null,`, "", 1)
