@@ -58,7 +58,8 @@ func (f *Filter) matchesSearch(r storage.Reader, k state.Keys) (bool, error) {
 	if one.Error != nil {
 		texts = append(texts, one.Error.Code, one.Error.Message)
 	}
-	if f.Partner != "" && f.Partner != one.Buyer && f.Partner != seller {
+	isBuyer := f.Partner == one.Buyer || run.LocalBuyer(f.Partner) == one.Buyer || f.Partner == one.Placement.ForwardedFrom
+	if f.Partner != "" && !isBuyer && f.Partner != seller {
 		return false, nil
 	}
 	text := fold(strings.Join(texts, "\n"))
