@@ -19,7 +19,7 @@ const fewWords = 20
 type kinship int
 
 const (
-	continued kinship = iota // the load has one of its passages, or a revision of it
+	continued kinship = iota // the load has its passages, or a revision of it
 	unclear                  // the load has a file with its name and title, but it is too short to compare
 	foreign                  // the load has another document under its name
 	absent
@@ -42,10 +42,10 @@ func (l *Load) destroysOtherDirectory(stored map[string][]document.Passage, docu
 		skipped := slices.ContainsFunc(l.Skipped, func(f SkippedFile) bool { return f.Source == source })
 
 		switch {
-		case skipped, hasAny(passages, loadedTexts):
-			count[continued]++
 		case present:
 			count[l.compare(passages, revision)]++
+		case skipped, hasAny(passages, loadedTexts): // it may have been renamed
+			count[continued]++
 		default:
 			count[absent]++
 		}
@@ -61,30 +61,43 @@ func (l *Load) destroysOtherDirectory(stored map[string][]document.Passage, docu
 	return harms && 2*count[foreign]+count[absent] > count[continued]
 }
 
-// compare relates a stored file to the loaded file of the same name, which has none of its passages.
+// compare relates a stored file to the loaded file of the same name, by the passages in which they differ.
 func (l *Load) compare(stored, loaded []document.Passage) kinship {
-	storedWords := wordsOf(stored)
-	loadedWords := wordsOf(loaded)
+	lost := without(stored, loaded)
+	added := without(loaded, stored)
+	if len(added) == 0 || 2*len(lost) < len(stored) {
+		return continued
+	}
+
+	lostWords := wordsOf(lost)
+	addedWords := wordsOf(added)
+	fewest := min(len(lostWords), len(addedWords))
 
 	shared := 0
-	for word := range storedWords {
-		if loadedWords[word] {
+	for word := range lostWords {
+		if addedWords[word] {
 			shared++
 		}
 	}
 
-	fewest := min(len(storedWords), len(loadedWords))
-	title := documentTitle(stored[0].Section)
+	title := documentTitle(lost[0].Section) // "" in passages that were stored without sections
 	hasTitle := func(p document.Passage) bool { return documentTitle(p.Section) == title }
-	sameTitle := l.Metadata[sectionMember] != "" || slices.ContainsFunc(loaded, hasTitle)
+	sameTitle := title == "" || l.Metadata[sectionMember] != "" || slices.ContainsFunc(loaded, hasTitle)
+	keepsSome := len(lost) < len(stored)
 
 	switch {
-	case len(loaded) == 0, 2*shared > fewest:
+	case 2*shared > fewest, sameTitle && keepsSome:
 		return continued
 	case sameTitle && fewest < fewWords:
 		return unclear
 	}
 	return foreign
+}
+
+// without returns the passages whose texts others lacks.
+func without(passages, others []document.Passage) []document.Passage {
+	texts := textsOf(map[string][]document.Passage{"": others})
+	return slices.DeleteFunc(slices.Clone(passages), func(p document.Passage) bool { return texts[p.Text] })
 }
 
 func documentTitle(section string) string {

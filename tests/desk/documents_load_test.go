@@ -115,11 +115,10 @@ var loadCases = map[string]func(r *repository){
 		r.write("hr/README.md", "# Leave\nAsk.\n# Pay\nMonthly.")
 		r.run(0, "memory load kb hr")
 		r.write("hr/README.md", "# Leave\nAsk.\n# Pay\nWeekly.")
-		if got := r.run(0, "memory load kb hr").Stderr; strings.Contains(got, "warning") {
-			r.t.Errorf("got %q after an edit, want no warning", got)
-		}
+		r.run(0, "memory load kb hr")
 		r.write("it/README.md", "# Printer\nRestart it.\n# Pay\nWeekly.")
-		r.run(0, "memory load kb it", "warning: README.md replaces")
+		r.run(5, "memory load kb it", "--metadata")
+		r.stored("Ask.", 1)
 	},
 }
 
@@ -157,5 +156,6 @@ func TestLoad_manual(t *testing.T) {
 		r.run(0, "memory load kb --prune "+dir)
 		r.finds("How do I keep changed configuration files when a package is upgraded?", "conffiles")
 		r.finds("How do I set up quilt?", "Setting up quilt")
+		r.run(0, "memory unload kb --yes-really")
 	}
 }

@@ -74,7 +74,7 @@ func TestCanary(t *testing.T) {
 	}
 	s.SetKey("a-key-that-the-node-lacks")
 	answers("hello", "builtin/echo-1")
-	cli("models", "tier", "fast", "builtin/echo-1")
+	cli("models", "tier", "fast", "--canary", "")
 	if out := cli("models", "tier"); strings.Contains(out, "canary") {
 		t.Errorf("listed as %s", out)
 	}

@@ -59,7 +59,7 @@ func TestBackends_OfTenants(t *testing.T) {
 
 	cli("exclusive", putArgs(t, "one", one, "--tenant", a.ID, "--exclusive")...)
 	cli("exclusive", putArgs(t, "one", one)...)
-	cli("warning: the backend one is exclusive", "models", "tier", "premium", atOne)
+	cli("warning: the backend one is exclusive", "models", "tier", "premium", atOne, "--canary", "")
 	for _, other := range []*harness.Tenant{b, c} {
 		for _, ref := range []string{atOne, "tier:premium", "embed one/mistral-embed"} {
 			answers(other, ref, "")

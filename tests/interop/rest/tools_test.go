@@ -81,7 +81,7 @@ func TestImport(t *testing.T) {
 	}
 	w.outcome(w.start(`tool.shop.orders_create {"body":{"item":1}}`), "POST /v1/customers/ann/")
 	w.cli(2, add+" --operation orders/lists", `did you mean "orders/list"`)
-	w.cli(2, "tools add shop --openapi shop.yaml", "https://shop.example.com/v1")
+	w.cli(2, "tools add other --openapi shop.yaml", "https://shop.example.com/v1")
 }
 
 // TestHTTPTool_warnings: an http tool that was written for a REST API says what it will send.
