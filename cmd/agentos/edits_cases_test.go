@@ -43,7 +43,7 @@ func editFiles() map[string]string {
 		settings = `description: Stored, approval: always, separate_approver: true, auto_approve: {required: [customer]}, wait_ms: 60000`
 		caller   = `idempotent: true, retry_for_ms: 5000, send_caller: true, bind: {owner: user_id}`
 		request  = `run_request: {agent_id: agt_sample_echo_v1, input: {type: text, text: Stored}, context: {labels: {a: b}, user_id: ann},
-			tooling: {denylist: [tool.wait]}, run_options: {timeout_ms: 9000, max_cost_usd: 1, max_tokens: 900, max_steps: 3}}`
+			tooling: {require_approval: [tool.wait]}, run_options: {timeout_ms: 9000, max_cost_usd: 1, max_tokens: 900, max_steps: 3}}`
 		operations = `{openapi: 3.0.0, info: {title: Shop, version: "1"}, paths: {
 			/orders: {get: {operationId: list, tags: [read], responses: {"200": {description: ok}},
 				parameters: [{name: page, in: query, schema: {type: string}}, {name: X-Shop, in: header, schema: {type: string}}]},
