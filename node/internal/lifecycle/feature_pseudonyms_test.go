@@ -59,7 +59,6 @@ func openResale(w *world) {
 	_, access, err := o.operator.AddCustomerOffer(w.ctx(), client.NewOffer{
 		TenantID: resellerID, AgentID: resoldAgent, CustomerID: hiddenCustomerID, Terms: &client.Terms{Subcontracts: true},
 		Explicit: client.OfferFields{Terms: true},
-		Explicit: client.OfferFields{Terms: true},
 	})
 	w.must(err)
 	stateOf[resale](w).customer = o.client(access.Secret)
