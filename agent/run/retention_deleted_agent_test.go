@@ -34,12 +34,14 @@ func TestRetention_DeletedAgent(t *testing.T) {
 			}
 
 			time.Sleep(59 * time.Minute)
-			if synctest.Wait(); !w.there(t, r.ID) {
+			synctest.Wait()
+			if !w.there(t, r.ID) {
 				t.Fatalf("with %v for the tenant, the run is gone before its hour is over", tenantPeriod)
 			}
 
 			time.Sleep(10 * time.Minute)
-			if synctest.Wait(); w.there(t, r.ID) {
+			synctest.Wait()
+			if w.there(t, r.ID) {
 				t.Errorf("with %v for the tenant, the run has outlived its hour", tenantPeriod)
 			}
 			for key := range w.all(t) {

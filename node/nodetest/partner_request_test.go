@@ -94,6 +94,7 @@ func (r *resale) ignoresEffort(t *testing.T) {
 			`"per_run_usd":0.5,"per_million_output_usd":0`: "", `"per_run_usd":0,"per_million_output_usd":2`: "high",
 		} {
 			r.seller.sell(t, r.buyer, agentID, `"terms":{"subcontracts":true,`+price+`}`, client.OfferUse{})
+			result(r.buyer.UseOffer(t.Context(), r.seller.organization, agentID, client.OfferUse{}))(t) // accepts the new price
 			if got := r.chat(t, agentID, greeting+`,"reasoning_effort":"high"`).ReasoningEffort; got != want {
 				t.Errorf("%s with %s: got the effort %q, want %q", agentID, price, got, want)
 			}

@@ -38,7 +38,8 @@ func (g *generated) refusesUnknown(t *testing.T) {
 
 	probes := g.probes(r)
 	for _, p := range probes {
-		if r.body = p.Body; !p.Free {
+		r.body = p.Body
+		if !p.Free {
 			wantRefusal(r, p.Path, p.Member)
 		}
 	}
@@ -51,7 +52,8 @@ func (g *generated) refusesUnknown(t *testing.T) {
 	}
 
 	for _, p := range probes {
-		if r.body = p.Body; p.Free && isAboutUnknown(g.send(t, r)) {
+		r.body = p.Body
+		if p.Free && isAboutUnknown(g.send(t, r)) {
 			t.Errorf("%s: %s is refused as unknown, but its object takes any name", g.o.Place(), p.Path)
 		}
 	}
