@@ -37,7 +37,7 @@ func (w *fixtureWriter) version22() {
 		"targets":[{"organization":"umbrella"},{"local":true,"weight":0}]}}`)
 	w.finish(w.tenant.Ask(w.t, "agt_diary", "hello", `"context":{"labels":{"team":"passing"}}`))
 
-	w.put(w.tenant, "/v1/agents/agt_former", `{"agent":{"run_retention_ms":3155760000000}}`)
+	w.send(w.tenant, "PUT", "/v1/agents/agt_former", `{"agent":{"run_retention_ms":3155760000000}}`)
 	w.finish(w.tenant.Ask(w.t, "agt_former", "hello"))
 	w.tenant.Want(w.t, 204, "DELETE", "/v1/agents/agt_former", nil)
 }
