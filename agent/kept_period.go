@@ -13,15 +13,16 @@ import (
 )
 
 // KeptPeriod is the retention period of a deleted agent. It applies for as long as the agent has runs,
-// and passes to a new agent with the same id.
+// and passes to a new agent with the same id. Later runs of a bought agent with that id don't keep it alive.
 type KeptPeriod struct {
 	AgentID        string `json:"agent_id"`
 	RunRetentionMS int64  `json:"run_retention_ms"`
+	DeletedMS      int64  `json:"deleted_ms"`
 }
 
-// HasRuns reports whether any run of an agent is stored. The package that stores runs declares one in
-// the registry.
-type HasRuns func(r storage.Reader, tenantID, agentID string) (bool, error)
+// HasRuns reports whether any run of a deleted agent is stored. The package that stores runs declares one
+// in the registry.
+type HasRuns func(r storage.Reader, tenantID string, kept KeptPeriod) (bool, error)
 
 func keptPeriodKey(tenantID, agentID string) string {
 	return tenancy.TenantKey(tenantID, "kept-retention", agentID)
@@ -81,8 +82,9 @@ func (c *Commands) keepPeriod(tx storage.Tx, a *Agent) error {
 		return nil
 	}
 
+	kept := KeptPeriod{AgentID: a.ID, RunRetentionMS: *a.RunRetentionMS, DeletedMS: tx.Now().UnixMilli()}
 	for _, hasRuns := range storage.Declared[HasRuns](c.reg) {
-		found, err := hasRuns(tx, a.TenantID, a.ID)
+		found, err := hasRuns(tx, a.TenantID, kept)
 		if err != nil || !found {
 			return err
 		}
@@ -91,5 +93,5 @@ func (c *Commands) keepPeriod(tx storage.Tx, a *Agent) error {
 	if err := feature.SafeDefaults.Require(tx); err != nil { // an older leader would delete the runs early
 		return err
 	}
-	return jsonkv.Set(tx, keptPeriodKey(a.TenantID, a.ID), KeptPeriod{AgentID: a.ID, RunRetentionMS: *a.RunRetentionMS})
+	return jsonkv.Set(tx, keptPeriodKey(a.TenantID, a.ID), kept)
 }

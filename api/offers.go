@@ -41,10 +41,15 @@ func (c *call) addOffer() error {
 		return err
 	}
 
-	var req offer.Request
-	if err := c.part("offer", sent, &req); err != nil {
+	var body struct {
+		offer.Request
+		Announced *registry.AnnouncedTerms `json:"announced"`
+	}
+	if err := c.part("offer", sent, &body); err != nil {
 		return err
 	}
+
+	req := body.Request
 	req.Sent = new(offer.SentPrice)
 	_ = strictjson.Decode(sent, req.Sent) // the whole offer has been decoded
 	req.TenantID = cmp.Or(req.TenantID, c.auth.TenantID)
@@ -223,7 +228,7 @@ func (c *call) reportOffers(judging context.Context, read storage.Read, caps *re
 	}
 	return c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) (err error) {
 		caps.ExhaustedBudgets, err = c.peer.peering.ExhaustedBudgets(s, caps.Offers, time.Now())
-		return err
+		return cmp.Or(err, c.peer.peering.MarkUnaffordable(s, caps.Offers, time.Now()))
 	})
 }
 

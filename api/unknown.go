@@ -36,7 +36,7 @@ var ignorableFields = map[string][]string{
 		"more_to_prune", "removal_suspended", "created_at", "updated_at",
 	},
 	"offer": {
-		"offer_id", "peering_id", "announced", "granted", "description", "unavailable", "shared_namespaces", "private_memory",
+		"offer_id", "peering_id", "granted", "description", "unavailable", "shared_namespaces", "private_memory",
 		"bound_partner", "created_at", "updated_at",
 	},
 	"peering":       {"tenant_id", "correlation_id", "traceparent"},

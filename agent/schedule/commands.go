@@ -124,7 +124,7 @@ func (c *Commands) evalStatus(tx storage.Tx, a statusArgs) (Schedule, error) {
 		return Schedule{}, err
 	}
 	s := *former
-	if s.Status == a.Status {
+	if s.Status == a.Status && s.PausedBecause == "" { // a person's pause replaces the node's
 		return s.Schedule, nil
 	}
 	s.Status, s.PausedBecause, s.NextMS, s.QueuedMS = a.Status, "", a.NextMS, 0

@@ -31,6 +31,9 @@ type GrantQuotaFields struct{ MaxConcurrentRuns, Budget, MaxRunCostUSD bool }
 // RunOptionFields selects among the fields of RunOptions with the same names.
 type RunOptionFields struct{ MaxWaitMS bool }
 
+// TokenBudgetFields selects among the fields of a TokenBudget with the same names.
+type TokenBudgetFields struct{ MaxTokens, MaxCostUSD bool }
+
 // These types lack the methods that encode and decode them.
 type (
 	plainAgent        Agent
@@ -39,6 +42,7 @@ type (
 	plainGrant        Grant
 	plainGrantBudget  GrantBudget
 	plainGrantQuotas  GrantQuotas
+	plainTokenBudget  TokenBudget
 	plainRunOptions   RunOptions
 )
 
@@ -95,6 +99,14 @@ func (o RunOptions) MarshalJSON() ([]byte, error) { return encodeExplicit(plainR
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *RunOptions) UnmarshalJSON(text []byte) error {
 	return decodeExplicit(text, (*plainRunOptions)(o))
+}
+
+// MarshalJSON implements json.Marshaler.
+func (b TokenBudget) MarshalJSON() ([]byte, error) { return encodeExplicit(plainTokenBudget(b)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (b *TokenBudget) UnmarshalJSON(text []byte) error {
+	return decodeExplicit(text, (*plainTokenBudget)(b))
 }
 
 // encodeExplicit encodes a struct, and adds the empty fields that its field Explicit names.

@@ -18,6 +18,8 @@ func TestExplicit_RoundTrip(t *testing.T) {
 		{`"lower_cap":false`, func() any { return new(client.GrantBudget) }},
 		{`"lower_cap":true`, func() any { return new(client.GrantBudget) }},
 		{`"run_retention_ms":null`, func() any { return new(client.Agent) }},
+		{`"max_cost_usd":null`, func() any { return new(client.TokenBudget) }},
+		{`"redact":""`, func() any { return new(client.Route) }},
 		{`"budget":null`, func() any { return new(client.GrantQuotas) }},
 		{`"runs":{"max_waiting_runs":null}`, func() any { return new(client.Quotas) }},
 		{`"tools":{"tool_calls_per_minute":null}`, func() any { return new(client.Quotas) }},

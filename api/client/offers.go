@@ -93,6 +93,8 @@ type NewOffer struct {
 	// free. Otherwise an amount of 0 is omitted, unless Explicit names the field. The node keeps the price
 	// if all amounts are omitted, and refuses terms that omit only a part of the present price.
 	Terms *Terms `json:"terms,omitempty"`
+	// Announced, if it is that of the stored offer, keeps the announcement, which Terms would otherwise withdraw.
+	Announced *AnnouncedTerms `json:"announced,omitempty"`
 	// From announces Terms for a later time. Until then the existing offer keeps its terms.
 	From    time.Time `json:"from,omitzero"`
 	Journal string    `json:"journal,omitempty"` // withheld, the default, or full
@@ -250,6 +252,8 @@ type OfferSummary struct {
 	Digest    string          `json:"digest"`
 	// Unavailable says whether the seller expects runs to fail. It is nil if the seller doesn't say.
 	Unavailable *bool `json:"unavailable,omitempty"`
+	// BudgetResetsAt is set while the grant's budget has no room for a run under this offer.
+	BudgetResetsAt time.Time `json:"budget_resets_at,omitzero"`
 }
 
 // CatalogEntry is an offer that another organisation has made to the tenant.

@@ -65,8 +65,10 @@ type Quotas struct {
 // TokenBudget is what a tenant may spend on models in one window.
 type TokenBudget struct {
 	Window     string   `json:"window"` // minute, hour, day or month
-	MaxTokens  *int64   `json:"max_tokens"`
-	MaxCostUSD *float64 `json:"max_cost_usd"`
+	MaxTokens  *int64   `json:"max_tokens,omitempty"`
+	MaxCostUSD *float64 `json:"max_cost_usd,omitempty"`
+	// Explicit names the fields whose zero value is sent, and lifts the limit. Reading a budget sets it.
+	Explicit TokenBudgetFields `json:"-"`
 }
 
 // TenantCreate is the request for a new tenant; the plan's defaults apply to whatever is left out. Without an ID, the node
@@ -97,7 +99,7 @@ type EntitlementsUpdate struct {
 	ToolIDsAllowed       Opt[[]string] `json:"tool_ids_allowed,omitzero"`
 }
 
-// QuotasUpdate is any subset of Quotas. A token budget is sent as a whole.
+// QuotasUpdate is any subset of Quotas.
 type QuotasUpdate struct {
 	Runs struct {
 		MaxConcurrentRuns Opt[*int64]   `json:"max_concurrent_runs,omitzero"`

@@ -200,7 +200,7 @@ func checkAcceptedTerms(t *testing.T, w *editWorld) {
 	buyer.run(t, use)
 	seller.run(t, sell+"--per-run 20 --subcontracts")
 
-	for _, flags := range []string{"--restore-values", "--as-tool tool.dear", "--max-class public"} {
+	for _, flags := range []string{"--restore-values", "--as-tool tool.dear", "--max-class public", "--require-receipts=false"} {
 		code, _, said := buyer.try(t, use+flags)
 		if got := accepted(); code != 0 || got != "0.02 false" || !strings.Contains(said, "accepted terms stay") {
 			t.Errorf("%s: exit code %d, accepted %q, want the former terms\n%s", flags, code, got, said)
@@ -210,6 +210,12 @@ func checkAcceptedTerms(t *testing.T, w *editWorld) {
 	code, _, said := buyer.try(t, use)
 	if got := accepted(); code != 0 || got != "20 true" || !strings.Contains(said, "from $0.02 per run to $20") {
 		t.Errorf("exit code %d, accepted %q, want the new terms, and the former ones printed\n%s", code, got, said)
+	}
+
+	seller.run(t, sell+"--per-run 30 --from 2999-01-01")
+	seller.run(t, sell+"--repeatable")
+	if got := buyer.fields(t, "offers get globex/agt_dear")[".entry.announced.terms.per_run_usd"]; got != "30" {
+		t.Errorf("got the announced price %q after --repeatable, want it to stay 30", got)
 	}
 }
 

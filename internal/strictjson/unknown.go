@@ -34,13 +34,17 @@ func UnknownName(noun, name string, known []string) error {
 
 func errUnknown(noun, name, meant string, known []string) error {
 	name = strings.ToValidUTF8(name[:min(len(name), maxShownName)], "\uFFFD")
+
+	var refusal *fault.Error
 	switch {
 	case meant != "":
-		return fault.Invalid(name, "Unknown %s %q; did you mean %q?", noun, name, meant).With("nearest", meant)
+		refusal = fault.Invalid(name, "Unknown %s %q; did you mean %q?", noun, name, meant).With("nearest", meant)
 	case len(known) == 0:
-		return fault.Invalid(name, "Unknown %s %q; none is allowed there.", noun, name)
+		refusal = fault.Invalid(name, "Unknown %s %q; none is allowed there.", noun, name)
+	default:
+		refusal = fault.Invalid(name, "Unknown %s %q; it must be one of %s.", noun, name, strings.Join(known, ", "))
 	}
-	return fault.Invalid(name, "Unknown %s %q; it must be one of %s.", noun, name, strings.Join(known, ", "))
+	return refusal.With("unknown", true)
 }
 
 const maxShownName = 200

@@ -74,6 +74,13 @@ func TestOmitted_Protections(t *testing.T) {
 		has(`{"quota_config":{"models":{"token_budget":{"window":"day","max_tokens":9000000}}}}`, `"max_cost_usd":500`, `runs":7`))
 	s.wantEdits(t, "PATCH /v1/admin/tenants/"+tenant,
 		has(`{"tenant_update":{"quotas":{"models":{"token_budget":{"window":"day","max_cost_usd":400}}}}}`, `"max_tokens":9000000`))
+
+	var moreTokens client.TenantUpdate
+	moreTokens.Quotas.Models.TokenBudget = client.Some(&client.TokenBudget{Window: "day", MaxTokens: new(int64(8))})
+	if got := result(s.UpdateTenant(t.Context(), tenant, moreTokens))(t).Quotas.Models.TokenBudget; got.MaxCostUSD == nil {
+		t.Errorf("got the budget %+v from the Go client, want the limit on cost to stay", got)
+	}
+
 	s.wantEdits(t, "PUT /v1/admin/tenants/"+tenant+"/quotas",
 		has(`{"quota_config":{"models":{"token_budget":null}}}`, `"token_budget":null`, `"max_concurrent_runs":7`))
 

@@ -107,7 +107,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 		}
 		done.Warnings = append(done.Warnings, warnings...)
 	}
-	if announced != nil && announced.Terms != *req.Terms {
+	if announced != nil && !a.KeepsAnnounced && announced.Terms != *req.Terms {
 		done.Warnings = append(done.Warnings, fmt.Sprintf("This replaces the announced price of %s, which was to take effect at %s.",
 			announced.Terms.Price(), announced.From.Format(time.RFC3339)))
 	}

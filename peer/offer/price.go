@@ -16,8 +16,8 @@ import (
 // SentPrice is what a request says about the price, as it was sent.
 type SentPrice struct {
 	Terms SentAmounts `json:"terms"`
-	// Announced is set if the request is an offer that was read, and that has an announced price.
-	Announced *struct{} `json:"announced"`
+	// Announced is set if the request keeps the announced price.
+	Announced *registry.AnnouncedTerms `json:"announced"`
 }
 
 // SentAmounts are the amounts of a request's terms. An omitted amount is nil.

@@ -34,9 +34,14 @@ func (p *Placer) judge(ctx context.Context, route *Route, i int) (verdict run.Ve
 	in.Unmet = p.unmet(&in.Asked, in.Routes)
 	p.addLocalReports(ctx, in)
 
+	own := p.ownAgent(ctx, route.TenantID, route.Match.AgentID)
+	if own != nil { // its limits also bind the runs that are sent away
+		applyAgentHops(&in.Asked, own)
+		applyAgentLimits(&in.Asked, own)
+	}
 	if len(p.membersOf(&route.Targets[i])) > 0 {
 		in.Here.Nodes = p.o.Nodes.Nodes()
-		in.Here.Agent = route.Match.AgentID == anyAgent || p.ownAgent(ctx, route.TenantID, route.Match.AgentID) != nil
+		in.Here.Agent = route.Match.AgentID == anyAgent || own != nil
 	}
 
 	d := evaluate(in)

@@ -7,7 +7,6 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -63,9 +62,12 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 	}
 
 	accepted := o.target.Terms
-	offered, isOffered := d.offeredTerms(p.Capabilities)
+	offer, isOffered := d.offerOf(p.Capabilities, d.agentID)
+	offered := offer.At(d.in.Now).Terms
 
 	switch {
+	case d.judgesEveryAgent() && d.allPriced(p.Capabilities, grant.Agents):
+		d.refuse(o, run.VerdictTermsNotAccepted, "Each agent of the grant has a price, which only a route for that agent can accept.")
 	case !isOffered && o.pinned != nil && grant.Agents != nil && !grant.ShowsAgents(): // the grant exists only for offers
 		d.refuse(o, run.VerdictOfferWithdrawn, "%s doesn't offer the agent %s at present.", o.Organization, d.agentID)
 	case !offered.Priced():
@@ -82,29 +84,50 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 			quota.FormatUSD(quota.NUSD(*limit)), accepted.Price())
 	}
 
-	d.checkGrantLimits(o, p.Capabilities, grant, offered.Fee)
+	d.checkGrantLimits(o, p.Capabilities, grant, offer)
 }
 
-// offeredTerms returns the present terms of a peer's offer of the run's agent to the run's tenant.
-func (d *decision) offeredTerms(report *registry.Capabilities) (terms negotiation.Terms, found bool) {
+// offerOf returns a peer's offer of an agent to the run's tenant, or else an empty offer.
+func (d *decision) offerOf(report *registry.Capabilities, agentID string) (offer registry.OfferSummary, found bool) {
 	for i := range report.Offers {
-		if offer := &report.Offers[i]; offer.TenantID == d.tenantID && offer.AgentID == d.agentID {
-			return offer.At(d.in.Now).Terms, true
+		if o := &report.Offers[i]; o.TenantID == d.tenantID && o.AgentID == agentID {
+			return *o, true
 		}
 	}
-	return terms, false
+	return offer, false
 }
 
-// checkGrantLimits finds the limits of a grant that leave no room for a run with the given fee.
-func (d *decision) checkGrantLimits(o *option, report *registry.Capabilities, grant *registry.Grant, fee negotiation.Amount) {
-	for _, b := range report.ExhaustedBudgets {
-		if b.TenantID == d.tenantID && d.in.Now.Before(b.ResetsAt) {
-			d.refuse(o, run.VerdictBudgetExhausted, "Another run would exceed the grant's budget, which resets at %s.",
-				b.ResetsAt.UTC().Format(time.RFC3339))
-			return
+// judgesEveryAgent reports whether the verdict is that of a stored route which matches every agent.
+func (d *decision) judgesEveryAgent() bool {
+	return d.agentID == anyAgent && d.route != nil && d.route.ID != ""
+}
+
+// allPriced reports whether there are agents, and each has a priced offer to the run's tenant.
+func (d *decision) allPriced(report *registry.Capabilities, agentIDs []string) bool {
+	for _, agentID := range agentIDs {
+		offer, _ := d.offerOf(report, agentID)
+		if terms := offer.At(d.in.Now).Terms; !terms.Priced() {
+			return false
 		}
 	}
+	return len(agentIDs) > 0
+}
 
+// checkGrantLimits finds the limits of a grant that leave no room for a run under the offer, which may be empty.
+func (d *decision) checkGrantLimits(o *option, report *registry.Capabilities, grant *registry.Grant, offer registry.OfferSummary) {
+	resetsAt := offer.BudgetResetsAt
+	for _, b := range report.ExhaustedBudgets {
+		if b.TenantID == d.tenantID {
+			resetsAt = b.ResetsAt
+		}
+	}
+	if d.in.Now.Before(resetsAt) {
+		d.refuse(o, run.VerdictBudgetExhausted, "Another run would exceed the grant's budget, which resets at %s.",
+			resetsAt.UTC().Format(time.RFC3339))
+		return
+	}
+
+	fee := offer.At(d.in.Now).Terms.Fee
 	switch q := grant.Quotas; {
 	case q == nil:
 	case q.MaxConcurrentRuns != nil && *q.MaxConcurrentRuns == 0:

@@ -43,6 +43,9 @@ func (d *decision) remedy(o *option) string {
 	case run.VerdictNotPaired, run.VerdictUnknownNode:
 		return d.route.commandToRemove(o.via)
 	case run.VerdictTermsNotAccepted, run.VerdictPriceChanged:
+		if d.agentID == anyAgent {
+			return "agentos offers list"
+		}
 		return "agentos offers use " + o.Organization + "/" + d.agentID
 	case run.VerdictSuspended:
 		return "agentos peerings resume " + o.Organization
@@ -158,10 +161,19 @@ func (d *decision) whyPassed(o *option) run.Verdict {
 	return run.Verdict{Code: run.PassedBusy, Message: o.label() + " has no free worker."}
 }
 
-// refusing returns the peerings of the route's targets that are known to refuse the run.
+// refusing returns the peerings whose last report keeps the run from a target that it would otherwise get.
+// A poll of any other peering, or of a silent one, would only delay the run. The options must be sorted.
 func (d *decision) refusing() (peeringIDs []string) {
 	for _, o := range d.options {
-		if o.refuses && !slices.Contains(peeringIDs, o.target.PeeringID) {
+		refuses := o.refuses && o.objection != run.VerdictRunOptions
+		reported := refuses || o.objection == run.VerdictAgentMissing
+		if !reported || !o.led || o.local || o.idle == 3 {
+			continue
+		}
+
+		first := d.options[0]
+		wouldGetRun := o == first || first.refuses || !first.ok || o.precedes(first)
+		if wouldGetRun && !slices.Contains(peeringIDs, o.target.PeeringID) {
 			peeringIDs = append(peeringIDs, o.target.PeeringID)
 		}
 	}

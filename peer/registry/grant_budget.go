@@ -115,6 +115,25 @@ func (p *Peering) ExhaustedBudgets(r storage.Reader, offers []OfferSummary, now 
 	return list, nil
 }
 
+// MarkUnaffordable sets BudgetResetsAt in those of the peering's offers for which the grant's budget has no
+// room. The budget may still have room for a cheaper agent.
+func (p *Peering) MarkUnaffordable(r storage.Reader, offers []OfferSummary, now time.Time) error {
+	for i := range offers {
+		grant, _ := p.Export(offers[i].TenantID)
+		grant.Agents = []string{offers[i].AgentID}
+
+		narrowed := Peering{ID: p.ID, Exports: []Grant{grant}}
+		exhausted, err := narrowed.ExhaustedBudgets(r, offers[i:i+1], now)
+		if err != nil {
+			return err
+		}
+		if len(exhausted) > 0 {
+			offers[i].BudgetResetsAt = exhausted[0].ResetsAt
+		}
+	}
+	return nil
+}
+
 // smallestReservation returns the least that a run without a limit of its own reserves in the
 // grant's budget, in nano-dollars.
 func (g *Grant) smallestReservation(offers []OfferSummary, lowersCap bool, now time.Time) int64 {

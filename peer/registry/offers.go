@@ -88,6 +88,8 @@ type OfferSummary struct {
 	Digest string `json:"digest"`
 	// Unavailable says whether the agent's runs are known to fail, and not why. It is nil if the seller doesn't say.
 	Unavailable *bool `json:"unavailable,omitempty"`
+	// BudgetResetsAt is set while the grant's budget has no room for a run under this offer.
+	BudgetResetsAt time.Time `json:"budget_resets_at,omitzero"`
 }
 
 // OfferID returns the id of the offer with o's tenants, agent and peering.

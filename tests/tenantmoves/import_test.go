@@ -308,6 +308,19 @@ func TestImport_MaskOfIgnoredMember(t *testing.T) {
 	n.writesNothing(t, func() { n.importFrom(t, dir, 0, "--only", "tool", "--overwrite").says("tool 0 0 1 0 0") })
 }
 
+// An earlier release stored unknown fields, which a put now refuses. Its export is imported without them.
+func TestImport_UnknownFields(t *testing.T) {
+	t.Parallel()
+	n := sharedSite(t).newTenant(t)
+	dir := handmade(t, map[string]string{
+		"tools.jsonl": `{"tool_id":"tool.a","kind":"http","description":"A.","config":{"url":"http://127.0.0.1:1/","method":"GET","note":1}}`,
+	})
+
+	n.importFrom(t, dir, 0, "--only", "tool").says("config.method is left out")
+	config := n.Want(t, 200, "GET", "/v1/tools/tool.a", nil).At("tool.config")
+	wantEqual(t, "the config", fmt.Sprint(config), "map[url:http://127.0.0.1:1/]")
+}
+
 // An export that omits a route's settings comes from a node on which they were off.
 func TestImport_RouteWithoutDefaults(t *testing.T) {
 	t.Parallel()

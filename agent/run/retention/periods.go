@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -94,6 +95,11 @@ func (c *Commands) stillExpired(tx storage.Tx, tenantID string, runs []service.E
 		return nil, err
 	}
 
+	deleted, err := agent.KeptPeriods(tx, tenantID)
+	if err != nil {
+		return nil, err
+	}
+
 	var expired []service.ExpiredRun
 	p := periods{agents: map[string]int64{}}
 	for i := range runs {
@@ -110,7 +116,7 @@ func (c *Commands) stillExpired(tx storage.Tx, tenantID string, runs []service.E
 				return nil, err
 			}
 		}
-		if p.over(st, tx.Now().UnixMilli()) {
+		if p.over(st, tx.Now().UnixMilli()) && !succeedsDeleted(st, deleted) {
 			expired = append(expired, runs[i])
 		}
 	}

@@ -4145,6 +4145,7 @@ components:
             customer_id: {type: string, description: "Instead of `organization`: a tenant of this cluster, which is created with a key if it is new. A new offer to it must have `terms`."}
             terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             from: {type: string, format: date-time, description: Announces the terms for this time.}
+            announced: {$ref: "#/components/schemas/AnnouncedTerms"}
             journal: {type: string, enum: [withheld, full], description: A new offer is withheld when it is left out.}
             budget:
               type: object
@@ -4226,6 +4227,7 @@ components:
         details: {$ref: "#/components/schemas/OfferDetails"}
         unavailable: {type: boolean, description: "Whether the agent's runs are known to fail. Absent if the seller doesn't say."}
         timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
+        budget_resets_at: {type: string, format: date-time, description: "In capabilities, while the grant's budget has no room for a run under this offer."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]

@@ -228,6 +228,46 @@ func TestVerdict_IdleFallback(t *testing.T) {
 	})
 }
 
+// The verdict also knows the obstacles that lie outside of the route's own agent and offer.
+//
+// Requirements: P5.
+func TestVerdict_IndirectObstacles(t *testing.T) {
+	for code, cause := range map[string]func(*verdictScene){
+		"run_options": func(s *verdictScene) { // the tenant's own agent allows less than the price
+			limited := client.Agent{ModelRef: "builtin/echo-1", RunDefaults: []byte(toJSON(map[string]float64{"max_cost_usd": routedFeeUSD / 2}))}
+			s.succeed(s.buyer.PutAgent(s.w.ctx(), routedAgentID, limited))
+		},
+		"budget_exhausted": func(s *verdictScene) { // the budget has room only for a cheaper agent
+			s.succeed(s.globex.PutAgent(s.w.ctx(), "agt_cheap", client.Agent{ModelRef: "builtin/echo-1"}))
+			s.succeed(s.globex.org.operator.AddOffer(s.w.ctx(), client.NewOffer{
+				TenantID: s.globex.tenantID, AgentID: "agt_cheap", Organization: "acme", PartnerTenantID: s.buyer.tenantID,
+				Terms: &client.Terms{PerRunUSD: routedFeeUSD / 10},
+			}))
+			obstacles()["budget_exhausted"].cause(s)
+		},
+		"terms_not_accepted": func(s *verdictScene) { // a route for every agent can accept no price
+			s.edit(func(r *client.Route) {
+				r.Match.AgentID = ""
+				r.Targets = []client.RouteTarget{{Organization: "globex"}}
+			})
+		},
+	} {
+		t.Run(code, func(t *testing.T) {
+			inVerdictScene(t, func(s *verdictScene) {
+				cause(s)
+				<-time.After(verdictWithin)
+
+				if got := s.target(s.buyer, s.routeID).Verdict; got.Code != code {
+					t.Errorf("got the verdict %s, want %s", toJSON(got), code)
+				}
+				if got := s.run(nil); got.Status == "completed" && got.Placement.Organization == "globex" {
+					t.Errorf("got %s, want a run that globex doesn't complete", toJSON(got))
+				}
+			})
+		})
+	}
+}
+
 // The runs that an outage has failed stay in the figures, but don't keep the peer red.
 func TestVerdict_OutageLeavesNoMark(t *testing.T) {
 	inVerdictScene(t, func(s *verdictScene) {

@@ -184,6 +184,9 @@ func (im *Import) plan(ctx context.Context, d *Definition, input providers) erro
 	}
 
 	one, err := im.s.planObject(ctx, d.object, first)
+	for d.dropUnknownField(err) {
+		one, err = im.s.planObject(ctx, d.object, first)
+	}
 	if err != nil {
 		return err
 	}

@@ -4,9 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/jsondiff"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -65,6 +68,24 @@ func NewDefinition(noun, file string, line int, record []byte) (*Definition, err
 		d.spellOutRoute()
 	}
 	return d, nil
+}
+
+// dropUnknownField removes the field that a node has refused as unknown, and reports whether it has done so.
+// An earlier release stored such fields without reading them.
+func (d *Definition) dropUnknownField(refusal error) bool {
+	if refusal == nil || fault.Of(refusal).Details["unknown"] != true {
+		return false
+	}
+
+	o := d.object
+	path := strings.TrimPrefix(fieldOf(refusal), d.Noun+".")
+	if edit.Member[json.RawMessage](o.definition.encode(), path) == nil {
+		return false
+	}
+
+	o.definition = parseMembers(edit.WithMember(o.definition.encode(), path, nil))
+	o.warnings = append(o.warnings, fmt.Sprintf("%s is left out, because it has never had an effect.", path))
+	return true
 }
 
 // WasActive reports whether d is a schedule that nobody had paused when it was exported.

@@ -104,7 +104,7 @@ func deletion(o storedObject) *step {
 	if o.noun == nounAgent {
 		one.Effects = []string{"Its revisions are deleted, and its unfinished runs fail."}
 		if o.all.find("run_retention_ms") != nil {
-			one.Effects = append(one.Effects, "The tenant's run retention then applies to its finished runs.")
+			one.Effects = append(one.Effects, "Its finished runs keep its retention period.")
 		}
 	}
 	return one

@@ -74,6 +74,10 @@ them, such as a coding agent.`,
 				return err
 			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
+				if err := keepTerms(cmd, c.Aside(), organization, agentID, &u); err != nil {
+					return nil, err
+				}
+
 				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
 				if err == nil && edit.Given(cmd, "require-receipts") && !u.RequireReceipts {
 					err = waiveReceipts(cmd.Context(), c.Aside(), used.Route.ID)
@@ -98,6 +102,25 @@ them, such as a coding agent.`,
 	flags.BoolVar(&u.RestoreValues, "restore-values", false, cli.RestoreValuesUsage)
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this peer without redacting them")
 	return edit.Command(cmd)
+}
+
+// keepTerms makes u name a setting if the flags only turn off settings that a request can't name. The
+// node would otherwise take u for the acceptance of a changed offer.
+func keepTerms(cmd *cobra.Command, c *cli.Conn, organization, agentID string, u *client.OfferUse) error {
+	if u.OnFailure != "" || !edit.Given(cmd, "require-receipts", "as-tool", "files", "no-files", "history", "also", "no-redact") {
+		return nil
+	}
+
+	entry, err := c.GetCatalogEntry(cmd.Context(), organization, agentID)
+	if err != nil || entry.RouteID == "" { // the use reports a missing offer
+		return nil
+	}
+
+	route, err := c.GetRoute(cmd.Context(), entry.RouteID)
+	if err == nil {
+		u.OnFailure = route.OnFailure
+	}
+	return err
 }
 
 // waiveReceipts turns off a route's require_receipts, which the use of an offer can only turn on.

@@ -32,6 +32,9 @@ func (f *offerFlags) edit(
 		if o.Terms, err = f.terms(cmd, stored); err != nil {
 			return nil, err
 		}
+		if stored != nil && !edit.Given(cmd, "per-run", "per-million-in", "per-million-out", "cap", "from") {
+			o.Announced = stored.Announced
+		}
 		if err := f.setLimits(cmd, c, &o); err != nil {
 			return nil, err
 		}

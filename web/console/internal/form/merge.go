@@ -66,9 +66,10 @@ func merge(began url.Values, path string, edited, stored json.RawMessage, depth 
 		return edited
 	}
 
+	editedValues, storedValues := byName(editedParts), byName(storedParts)
 	var merged []rawjson.Member
 	for _, name := range namesIn(editedParts, storedParts) {
-		value := merge(began, path+"/"+name, valueOf(editedParts, name), valueOf(storedParts, name), depth+1)
+		value := merge(began, path+"/"+name, editedValues[name], storedValues[name], depth+1)
 		if value != nil {
 			merged = append(merged, rawjson.Member{Name: name, Value: value})
 		}
@@ -123,10 +124,10 @@ func namesIn(first, second []rawjson.Member) (names []string) {
 	return names
 }
 
-func valueOf(parts []rawjson.Member, name string) json.RawMessage {
-	i := slices.IndexFunc(parts, func(part rawjson.Member) bool { return part.Name == name })
-	if i < 0 {
-		return nil
+func byName(parts []rawjson.Member) map[string]json.RawMessage {
+	values := make(map[string]json.RawMessage, len(parts))
+	for _, part := range parts {
+		values[part.Name] = part.Value
 	}
-	return parts[i].Value
+	return values
 }
