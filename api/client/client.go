@@ -157,16 +157,27 @@ func New(o Options) (*Client, error) {
 
 func newHTTP(config *tls.Config) *http.Client {
 	return &http.Client{Transport: dial.DiscardIdle(&http.Transport{
-		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           dial.AfterLookup(net.Dialer{Timeout: 5 * time.Second}),
-		TLSClientConfig:       config,
-		TLSHandshakeTimeout:   5 * time.Second,
-		ForceAttemptHTTP2:     true,
-		MaxIdleConnsPerHost:   64,
-		IdleConnTimeout:       90 * time.Second,
-		ExpectContinueTimeout: time.Second,
-		HTTP2:                 dial.HTTP2(),
+		Proxy:                  http.ProxyFromEnvironment,
+		OnProxyConnectResponse: checkProxyResponse,
+		DialContext:            dial.AfterLookup(net.Dialer{Timeout: 5 * time.Second}),
+		TLSClientConfig:        config,
+		TLSHandshakeTimeout:    5 * time.Second,
+		ForceAttemptHTTP2:      true,
+		MaxIdleConnsPerHost:    64,
+		IdleConnTimeout:        90 * time.Second,
+		ExpectContinueTimeout:  time.Second,
+		HTTP2:                  dial.HTTP2(),
 	})}
+}
+
+// checkProxyResponse reports a proxy's refusal as net/http reports a proxy that it can't reach.
+func checkProxyResponse(_ context.Context, proxy *url.URL, _ *http.Request, response *http.Response) error {
+	if response.StatusCode == http.StatusOK {
+		return nil
+	}
+
+	refusal := fmt.Errorf("the proxy %s answered %d %s", proxy.Host, response.StatusCode, http.StatusText(response.StatusCode))
+	return &net.OpError{Op: "proxyconnect", Net: "tcp", Err: refusal}
 }
 
 // Close closes the idle connections that the client created. Calls in progress continue.

@@ -28,10 +28,10 @@ var orders = []order{
 	}},
 	{"cmd/agentos", []string{
 		"internal/gitignore", "internal/cafile", "internal/logins", "internal/apiurls", "internal/guesses", "internal/prompt",
-		"internal/fleet", "internal/production", "internal/edit", "internal/outfile", "internal/cli",
+		"internal/fleet", "internal/production", "internal/edit", "internal/outfile", "internal/machine", "internal/cli",
 		"internal/apply", "internal/replay", "internal/documents", "internal/runs",
 		"internal/agents", "internal/models", "internal/exportdir", "internal/tenantimport", "internal/tenants",
-		"internal/peers", "internal/machine", "internal/install", "internal/cluster",
+		"internal/peers", "internal/install", "internal/cluster",
 		"internal/alertmanager", "internal/deploy", ".",
 	}},
 }

@@ -30,10 +30,18 @@ func (a *App) configPath(file string) (string, error) {
 // readConfig decodes a file of the configuration directory into v. It leaves v unchanged if there
 // is no such file or directory.
 func (a *App) readConfig(file string, v any) error {
+	if name, caller := a.callersConfig(file); caller != nil {
+		return caller.Do(func() error { return readJSON(name, v) })
+	}
+
 	name, noDirectory := a.configPath(file)
 	if noDirectory != nil {
 		return nil
 	}
+	return readJSON(name, v)
+}
+
+func readJSON(name string, v any) error {
 	raw, err := textfile.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -50,10 +58,22 @@ func (a *App) readConfig(file string, v any) error {
 // changeConfig reads a file into v, calls change, and writes v back, readable only by its owner.
 // Concurrent commands wait for each other.
 func (a *App) changeConfig(file string, v any, change func() error) error {
+	if name, caller := a.callersConfig(file); caller != nil {
+		return caller.Do(func() error { return changeJSON(name, v, change) })
+	}
+	return a.changeOwnConfig(file, v, change)
+}
+
+// changeOwnConfig is changeConfig for a file that is never that of sudo's caller.
+func (a *App) changeOwnConfig(file string, v any, change func() error) error {
 	name, err := a.configPath(file)
 	if err != nil {
 		return err
 	}
+	return changeJSON(name, v, change)
+}
+
+func changeJSON(name string, v any, change func() error) error {
 	if err := durable.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
 	}
@@ -65,7 +85,7 @@ func (a *App) changeConfig(file string, v any, change func() error) error {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return fmt.Errorf("failed to lock %s: %w", lock.Name(), err)
 	}
-	if err := a.readConfig(file, v); err != nil {
+	if err := readJSON(name, v); err != nil {
 		return err
 	}
 	if err := change(); err != nil {

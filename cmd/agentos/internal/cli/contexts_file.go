@@ -142,7 +142,7 @@ func (a *App) NamesCluster() bool {
 // context if there is none. current reports whether commands now use c without further flags.
 func (a *App) AddContext(c NamedContext) (current bool, err error) {
 	var all contexts
-	err = a.changeConfig(contextsFile, &all, func() error {
+	err = a.changeOwnConfig(contextsFile, &all, func() error {
 		if old, taken := all.Contexts[c.Name]; taken && old != c {
 			return fmt.Errorf("refusing to overwrite context %s, which already exists with different settings", c.Name)
 		} else if !taken {
@@ -229,6 +229,9 @@ func (a *App) selectedContext() (*NamedContext, error) {
 		return nil, nil
 	}
 	found, err := all.get(name)
+	if err == nil {
+		err = a.checkCallersFiles(found)
+	}
 	return &found, err
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/url"
 	"os"
 	"regexp"
@@ -131,6 +132,9 @@ func (a *App) fitting(cmd *cobra.Command, hint string) string {
 	case hintNone:
 		if cmd != nil && cmd.CommandPath() == "agentos logs" && a.NamesCluster() {
 			return "production nodes log to standard error; use journalctl, docker logs or kubectl logs"
+		}
+		if hidden := a.hintAtHiddenContexts(); hidden != "" {
+			return hidden
 		}
 		if cmd != nil && cmd.CommandPath() == "agentos status" {
 			return "agentos up creates a local deployment; agentos cluster status shows a production cluster, " +
@@ -286,6 +290,14 @@ func judge(err error) (code int, hint string) {
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
 		return ExitUnreachable, "use a host name or address listed in the node's certificate, or install a certificate for " +
 			"this name and send the node SIGHUP"
+	}
+	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {
+		return ExitUnreachable, "check the clocks of this machine and of the node's; if both are right, renew the certificate, " +
+			"as with agentos node certificate"
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "proxyconnect" {
+		return ExitUnreachable, "the request went to the proxy in HTTPS_PROXY or HTTP_PROXY; to call the node directly, " +
+			"add its host to NO_PROXY"
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return ExitUnreachable, "specify the trusted CA certificates with --ca-file"

@@ -108,7 +108,8 @@ is not the package's, and AGENTOS_CONFIG does so if there is no context.`,
 				return withSocket(a, cmd, dir, show)
 			}
 
-			if config != "" {
+			keyless := a.BorrowsContexts() && install.HasNode(a) // root has no context of its own
+			if config != "" || keyless {
 				return install.WithNode(cmd.Context(), a, config, show)
 			}
 

@@ -1,12 +1,16 @@
 package machine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/user"
 	"strconv"
+	"strings"
 	"syscall"
+	"time"
 )
 
 // Account is a user whose rights root can take for a while. Nil stands for the process's own user.
@@ -38,7 +42,24 @@ func SudoCaller(getenv func(name, fallback string) string) *Account {
 	if err != nil { // a static binary doesn't see the users of a directory service
 		u = &user.User{Uid: uid, Gid: getenv("SUDO_GID", uid), HomeDir: getenv("SUDO_HOME", "")}
 	}
+	if u.HomeDir == "" {
+		u.HomeDir = homeOf(uid)
+	}
 	return accountOf(u)
+}
+
+// homeOf asks the system's name services for a user's home directory. It returns "" if they have none.
+func homeOf(uid string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+
+	entry, _ := exec.CommandContext(ctx, "getent", "passwd", "--", uid).Output() // a failure prints no entry
+
+	const home = 5
+	if fields := strings.Split(string(entry), ":"); len(fields) > home {
+		return fields[home]
+	}
+	return ""
 }
 
 func accountOf(u *user.User) *Account {
