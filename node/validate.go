@@ -32,7 +32,7 @@ func (o Options) Validate() error {
 		}
 	}
 	faults = append(faults, o.validateTrustDomain(), o.validateAddresses(), o.validateURLs(), o.validateCombinations())
-	faults = append(faults, o.validateExtensions())
+	faults = append(faults, o.validateExtensions(), o.validateMemoryLimit())
 	if _, err := o.trustedProxies(); err != nil {
 		faults = append(faults, err)
 	}
@@ -49,6 +49,20 @@ func (o Options) Validate() error {
 		faults = append(faults, o.validateProd())
 	}
 	return errors.Join(faults...)
+}
+
+// validateMemoryLimit refuses a limit with which no node can work. That is usually a number without its unit.
+func (o Options) validateMemoryLimit() error {
+	const least Bytes = 32 << 20
+	if o.MemoryLimit <= 0 || o.MemoryLimit >= least {
+		return nil
+	}
+
+	example := int64(2048)
+	if number := int64(o.MemoryLimit); number >= 32 && number < 1<<20 {
+		example = number
+	}
+	return refuse("memory-limit", "%d bytes are too few: must be 0 or at least %v, with a unit as in %dMiB", int64(o.MemoryLimit), least, example)
 }
 
 // validateTrustDomain returns an error if no certificate can contain the trust domain.
