@@ -41,7 +41,7 @@ func (c *call) addressWarnings(partner netscope.Scope, ingress string) (out []st
 			return nil
 		}
 		addresses = c.s.o.Federation.Members()
-		remedy = "start the nodes with --federation-advertise HOST:PORT (or \"none\" if they accept no inbound connections)"
+		remedy = "set federation_advertise on each node to HOST:PORT (or \"none\" if it accepts no inbound connections)"
 	}
 	for scope, where := range []string{netscope.Machine: "from the node's own machine", netscope.Private: "within your own network"} {
 		narrow := slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"sync"
@@ -28,6 +29,11 @@ func (m *Membership) callHost(ctx context.Context, p *pendingSetup) error {
 	}
 
 	conn, err := m.o.Transport.o.Dial.connect(ctx, p.host)
+	if lookup, failed := errors.AsType[*net.DNSError](err); failed {
+		return fault.New(fault.Unavailable,
+			"The member can't resolve %s: %s. If the name is misspelt, run 'agentos cluster add' on the member with the right one. "+
+				"Otherwise correct the member's DNS, and repeat this command.", lookup.Name, lookup.Err).With("service", "cluster")
+	}
 	if err != nil {
 		return fault.New(fault.Unavailable,
 			"The member can't connect to %s: %v. Run this command on that host, and open its cluster port to the members. "+

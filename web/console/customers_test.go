@@ -86,7 +86,7 @@ func TestNewCustomer_Refusals(t *testing.T) {
 }
 
 func TestCustomer_RepeatsURLs(t *testing.T) {
-	for api, command := range map[string]string{"http://acme.example": "curl", "https://acme.example": "curl --cacert api.crt"} {
+	for api, command := range map[string]string{"http://acme.example": "curl", "https://acme.example": "curl --cacert api-ca.crt"} {
 		b, base := signedIn(t, of(map[string]string{
 			"GET /v1/federation/offers": `{"offers":[` + customerOffer + `],"next_cursor":null}`,
 			"GET /v1/peer/info":         `{"peer":{"endpoints":{"stack_a_base_url":"` + api + `"}}}`,

@@ -81,7 +81,7 @@ func TestJoin_memberReturns(t *testing.T) {
 func TestStatus_firewall(t *testing.T) {
 	t.Parallel()
 	a, b, closed := newMachine(t, "a"), newMachine(t, "b"), newMachine(t, "x")
-	b.write("node.yaml", fmt.Sprint("api_listen: 127.0.0.1:", closed.port)) // so its advertised port refuses
+	b.write("node.yaml", fmt.Sprintf("api_listen: 127.0.0.1:%d\napi_advertise: 127.0.0.1:%d", closed.port, b.port)) // which refuses
 	a.setUp(createCommand(a))
 	a.add(b, "")
 

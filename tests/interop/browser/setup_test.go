@@ -315,7 +315,7 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	key := b.text("#customer-key pre")
 	urls := b.text("main .points")
 	b.follow("Done")
-	b.has("#access", urls, "curl --cacert api.crt "+p.public+"/v1/chat/completions")
+	b.has("#access", urls, "curl --cacert api-ca.crt "+p.public+"/v1/chat/completions")
 	b.follow("Set the budget")
 	b.review("grant-budget", false)
 	b.enter("budget.max_cost_usd", "100")

@@ -77,7 +77,7 @@ func TestKubernetes_Pods(t *testing.T) {
 		}
 		return out
 	}
-	if out := admin("peerings create"); !strings.Contains(out.Stderr, "--federation-advertise") {
+	if out := admin("peerings create"); !strings.Contains(out.Stderr, "federation_advertise") {
 		t.Errorf("an invitation with the addresses of pods has no warning:\n%s", out.Stderr)
 	}
 	admin("backup --out acme.backup")

@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -13,6 +15,8 @@ import (
 
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/machine"
+	"github.com/nexixai/agentos/cmd/agentos/internal/production"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/peer/registry"
@@ -142,7 +146,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 					t.Row("deleted tenants", fault.Enumerate(ids))
 				}
 				partnerRows(t, restored)
-				t.Row("next", startCommand(cmd.Flags(), config.Options.DataDir))
+				t.Row("next", cmp.Or(packageCommand(a, cmd.Flags(), config.Options), startCommand(cmd.Flags(), config.Options.DataDir)))
 			})
 		},
 	}
@@ -154,6 +158,19 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 	files.flags(cmd.Flags())
 	cmd.Flags().StringVar(&deletions, "deletions", "", "file with the tenants that were deleted, as \"tenants deletions --all --output json\" prints them; - reads standard input")
 	return cmd
+}
+
+// packageCommand returns the command that lets systemd start a restored node with the package's settings.
+// It returns "" for any other node.
+func packageCommand(a *cli.App, flags *pflag.FlagSet, o node.Options) string {
+	config, _ := filepath.Abs(cmp.Or(flags.Lookup("config").Value.String(), a.Getenv("AGENTOS_CONFIG", "")))
+	prepared := config == machine.PackageConfig && o.Mode == node.Prod && o.ClusterAdvertise != ""
+	if !prepared || flags.Changed("data-dir") || node.DrillNotice(o.DataDir) != "" {
+		return ""
+	}
+
+	host := production.HostAt(o.ClusterAdvertise)
+	return "sudo agentos cluster create --organization " + cli.ShellQuote(o.Organization) + " " + cli.ShellQuote(host.String())
 }
 
 // startCommand returns the command that starts the node of a data directory. In production it names the mode and the file with the node's

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -132,6 +133,10 @@ func (s *backupSource) open(ctx context.Context, operation, name string) (*backu
 	b, err := backup.Open(ctx, source)
 	if errors.Is(err, node.ErrBackup) {
 		err = badBackup(operation, err, name)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		err = cli.WithHint(err, "only its owner can read a backup; give this user a copy, as with "+
+			"sudo install --owner agentos --mode 600 FILE /var/tmp/")
 	}
 	return b, err
 }

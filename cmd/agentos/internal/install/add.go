@@ -83,6 +83,12 @@ func (s *session) add(ctx context.Context, f tokenFlags, args []string) error {
 		return err
 	}
 
+	hint := "first give this member a host name that other machines can reach; see docs/how-to/members.md#move-a-node"
+	if err := checkReachable(s.options.ClusterAdvertise, hosts, hint); err != nil {
+		return err
+	}
+	s.warnOfUnknownHosts(ctx, hosts)
+
 	s.progress.Show(1, "creating the tokens")
 	tokens, err := s.issueTokens(ctx, view, hosts, f)
 	if err != nil {

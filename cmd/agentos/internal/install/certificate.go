@@ -152,7 +152,24 @@ func (s *session) writeCertificate(ca *production.CA, names []string) error {
 	if err := s.m.Write(keyName, key, machine.Node); err != nil {
 		return err
 	}
-	return s.m.Write(certName, chain, machine.Node)
+	if err := s.m.Write(certName, chain, machine.Node); err != nil {
+		return err
+	}
+	return s.writeTrustFile()
+}
+
+// writeTrustFile puts the certificate of a generated CA beside the node's own.
+func (s *session) writeTrustFile() error {
+	chain, err := s.chain()
+	if err != nil {
+		return err
+	}
+
+	name := s.m.NameOf(s.options.APITLSCertFile)
+	if name == "" || !chain.Generated() {
+		return nil
+	}
+	return s.m.Write(filepath.Join(filepath.Dir(name), production.TrustFile), chain.Trusted().PEM(), machine.Node)
 }
 
 func (s *session) warnOfMissingNames(names []string) error {
@@ -228,7 +245,7 @@ func (s *session) issuer(file string, addresses []string) (*production.CA, []str
 func (s *session) furtherNames(chain production.Chain, addresses []string) []string {
 	hosts := []string{"localhost", "127.0.0.1"}
 	for _, address := range slices.Concat(addresses, []string{s.options.APIAdvertise}) {
-		hosts = append(hosts, production.HostAt(address).Name)
+		hosts = append(hosts, strings.TrimSuffix(production.HostAt(address).Name, "."))
 	}
 	return slices.DeleteFunc(chain.Names(), func(name string) bool { return slices.Contains(hosts, name) })
 }
@@ -303,7 +320,7 @@ func (s *session) generateCA(file string) error {
 		if err := node.WriteFile(file, text, 0o600); err != nil {
 			return err
 		}
-		return node.WriteFile(trustFile, slices.Concat(current.PEM(), ca.Certificate()), 0o644)
+		return node.WriteFile(trustFile, slices.Concat(current.Trusted().PEM(), ca.Certificate()), 0o644)
 	})
 	if err != nil {
 		return err
@@ -315,7 +332,7 @@ func (s *session) generateCA(file string) error {
 	}{file, trustFile}
 	return s.a.PrintResult(result, func(t *cli.Table) {
 		t.Row("new CA", file+" (a secret)")
-		t.Row("next", "give "+trustFile+" to all clients, in place of api.crt")
+		t.Row("next", "give "+trustFile+" to all clients, in place of "+production.TrustFile)
 		t.Row("then", "on each member: agentos node certificate --api-ca "+cli.ShellQuote(file))
 	})
 }

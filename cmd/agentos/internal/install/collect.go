@@ -3,6 +3,7 @@ package install
 import (
 	"errors"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +17,7 @@ import (
 
 // collect returns the settings and files that all members share, and says what a new machine must supply.
 func (s *session) collect(join []string) (setup.Bundle, error) {
-	written, err := s.m.Settings() // which create may just have completed
+	written, err := s.readSettings() // which create may just have completed
 	if err != nil {
 		return setup.Bundle{}, err
 	}
@@ -27,6 +28,10 @@ func (s *session) collect(join []string) (setup.Bundle, error) {
 	}
 
 	var supply []string
+	if s.hasPublicAddress() {
+		supply = append(supply, "its own federation_advertise, because "+s.options.FederationAdvertise+" is not passed on")
+	}
+
 	for _, setting := range node.Settings() {
 		value, isSet := written[setting.Name]
 		if !isSet || setting.Local {
@@ -55,6 +60,18 @@ func (s *session) collect(join []string) (setup.Bundle, error) {
 		s.say("a new machine must supply %s", what)
 	}
 	return bundle, nil
+}
+
+// hasPublicAddress reports whether peers reach the node at another address than its host and its listener's
+// port. That address may be a load balancer's, or lead only to this machine, so it can't be copied.
+func (s *session) hasPublicAddress() bool {
+	address := s.options.FederationAdvertise
+	if address == "" || address == "none" {
+		return false
+	}
+
+	_, port, _ := net.SplitHostPort(s.options.FederationListen)
+	return !sameAddress(address, net.JoinHostPort(production.HostAt(s.options.ClusterAdvertise).Name, port))
 }
 
 // namesSource reports whether a setting names a file, a credential or a command.

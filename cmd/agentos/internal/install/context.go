@@ -116,6 +116,23 @@ func (s *session) asCaller(do func() error) error {
 	return caller.Do(do)
 }
 
+// warnOfOtherHome says if the caller of sudo, or root's shell, won't find the context.
+func (s *session) warnOfOtherHome() {
+	caller := machine.SudoCaller(s.a.Getenv)
+	if caller == nil || s.a.Getenv("XDG_CONFIG_HOME", "") != "" {
+		return
+	}
+
+	name := s.a.Getenv("SUDO_USER", "the caller of sudo")
+	switch {
+	case caller.Home == "":
+		s.say("warning: the home directory of %s is unknown, so the context is root's; "+
+			"for your own, run sudo SUDO_HOME=$HOME agentos node context", name)
+	case caller.Home != s.a.Getenv("HOME", "") && s.a.HasOwnContexts():
+		s.say("the context belongs to %s; root has contexts of its own, so run further commands as %[1]s", name)
+	}
+}
+
 // saveContext issues the keys that the caller lacks, and saves a context with the members and further
 // hosts. firstKey is a platform administrator's key, or "".
 func (s *session) saveContext(ctx context.Context, view *client.Cluster, hosts []production.Host, firstKey string) (c *access, err error) {
@@ -123,6 +140,8 @@ func (s *session) saveContext(ctx context.Context, view *client.Cluster, hosts [
 	if err != nil {
 		return nil, err
 	}
+
+	s.warnOfOtherHome()
 
 	adminKey := ""
 	err = s.asCaller(func() error {
@@ -237,6 +256,13 @@ func (s *session) writeContext(ctx context.Context, c *access, chain production.
 	}
 	if err := node.WriteFile(c.AdminKeyFile, []byte(adminKey+"\n"), 0o600); err != nil {
 		return err
+	}
+
+	if chain.Generated() {
+		c.CAFile = filepath.Join(c.KeyDir, production.TrustFile)
+		if err := node.WriteFile(c.CAFile, chain.Trusted().PEM(), 0o644); err != nil {
+			return err
+		}
 	}
 
 	if !chain.Generated() && verifies(nil, chain) {

@@ -3,6 +3,7 @@ package install
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -86,6 +87,8 @@ func (s *session) create(ctx context.Context, f createFlags, args []string) erro
 	if err := s.proveFirstHost(ctx, who); err != nil {
 		return err
 	}
+
+	s.warnOfUnknownHosts(ctx, hosts[1:])
 	if err := s.writeFounder(ctx, f, who); err != nil {
 		return err
 	}
@@ -117,6 +120,10 @@ func (s *session) planCluster(f createFlags, args []string) ([]production.Host, 
 		return nil, err
 	}
 
+	if err := checkReachable(first.ClusterAddress(), hosts[1:], "name this machine as the others reach it"); err != nil {
+		return nil, err
+	}
+
 	first.StackID = cmp.Or(first.StackID, s.own["stack-id"], first.DefaultStackID())
 	if err := cmp.Or(checkNamesDiffer(hosts), checkNames(f.names), f.tokenFlags.check(), checkTenant(s.a.Tenant)); err != nil {
 		return nil, err
@@ -132,7 +139,28 @@ func (s *session) planCluster(f createFlags, args []string) ([]production.Host, 
 		return nil, cli.UsageError("%w", err)
 	}
 
+	if err := checkOrganization(s.options); err != nil {
+		return nil, err
+	}
+
 	return hosts, s.validate(slices.Concat(s.options.Join, clusterAddresses(nil, hosts)))
+}
+
+// checkOrganization reports an invalid name as an error of the flag, and not of the node's file.
+func checkOrganization(o node.Options) error {
+	err := node.Options{Organization: o.Organization, TrustDomain: o.TrustDomain}.Validate()
+
+	var all interface{ Unwrap() []error }
+	if !errors.As(err, &all) {
+		return nil
+	}
+
+	for _, err := range all.Unwrap() {
+		if invalid, ok := errors.AsType[*node.FieldError](err); ok && invalid.Setting == "organization" {
+			return cli.UsageError("invalid --organization: %s", invalid.Reason)
+		}
+	}
+	return nil
 }
 
 // checkFounder fails if the command would create a second cluster, or take over another one's data.

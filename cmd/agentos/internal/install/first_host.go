@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -24,7 +25,7 @@ const proofTimeout = 15 * time.Second
 // checkOwnHost fails if the machine's settings give its node another address than the first host's.
 func (s *session) checkOwnHost(first production.Host) error {
 	own := s.own["cluster-advertise"]
-	if own == "" || strings.EqualFold(own, first.ClusterAddress()) {
+	if own == "" || sameAddress(own, first.ClusterAddress()) {
 		return nil
 	}
 
@@ -66,9 +67,10 @@ func (s *session) proveFirstHost(ctx context.Context, who machine.Identity) erro
 	defer ln.Close()
 
 	if err := callSelf(ctx, ln, s.options.ClusterAdvertise); err != nil {
+		hint := cmp.Or(s.otherClusterPort(s.options.ClusterAdvertise), "name this machine first, check the spelling, and open its cluster port")
 		return cli.Fail(cli.ExitUnreachable,
 			fmt.Errorf("the first host must be this machine, but %s doesn't lead here: %w", s.options.ClusterAdvertise, err),
-			"name this machine first, check the spelling, and open its cluster port; nothing was written")
+			hint+"; nothing was written")
 	}
 	return nil
 }

@@ -2,8 +2,12 @@ package install
 
 import (
 	"cmp"
+	"context"
+	"fmt"
+	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +15,9 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/production"
 )
+
+// lookupPatience limits the lookups of all new hosts together.
+const lookupPatience = 10 * time.Second
 
 func someHosts(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
@@ -48,6 +55,37 @@ func checkNamesDiffer(hosts []production.Host) error {
 	return nil
 }
 
+// checkReachable fails if a host would have to call the member at a loopback address of another machine.
+func checkReachable(memberAddress string, hosts []production.Host, hint string) error {
+	member := production.HostAt(memberAddress)
+	for _, host := range hosts {
+		if member.OnLoopback() && !host.OnLoopback() {
+			return cli.Fail(cli.ExitUsage, fmt.Errorf("%s can't reach this machine at the loopback address %s", host, member.Name), hint)
+		}
+	}
+	return nil
+}
+
+// warnOfUnknownHosts names the hosts that this machine can't resolve. They may be created later.
+func (s *session) warnOfUnknownHosts(ctx context.Context, hosts []production.Host) {
+	ctx, cancel := context.WithTimeout(ctx, lookupPatience)
+	defer cancel()
+
+	for _, host := range hosts {
+		if _, err := net.DefaultResolver.LookupHost(ctx, host.Name); err != nil {
+			s.say("warning: %s doesn't resolve; if the name is misspelt, run agentos cluster add with the right one", host.Name)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// sameAddress compares two values of the form HOST:PORT. Stored ones may have a final dot in the host.
+func sameAddress(a, b string) bool {
+	return strings.EqualFold(strings.Replace(a, ".:", ":", 1), strings.Replace(b, ".:", ":", 1))
+}
+
 func findMember(view *client.Cluster, match func(client.Member) bool) *client.Member {
 	i := slices.IndexFunc(view.Members, match)
 	if i < 0 {
@@ -57,7 +95,7 @@ func findMember(view *client.Cluster, match func(client.Member) bool) *client.Me
 }
 
 func memberAt(view *client.Cluster, host production.Host) *client.Member {
-	return findMember(view, func(m client.Member) bool { return strings.EqualFold(m.ClusterAddr, host.ClusterAddress()) })
+	return findMember(view, func(m client.Member) bool { return sameAddress(m.ClusterAddr, host.ClusterAddress()) })
 }
 
 func memberNamed(view *client.Cluster, stackID string) *client.Member {

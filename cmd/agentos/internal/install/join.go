@@ -131,7 +131,7 @@ func (s *session) readToken(ctx context.Context, file string) (text string, err 
 	case strings.HasPrefix(file, "ajn_") && !exists(file):
 		return "", cli.UsageError("--token-file must name a file; without it, the command asks for the token")
 	case file == "" || file == "-":
-		text, err = prompt.Secret(ctx, s.a.In, s.a.Err, label, setup.MaxToken+1)
+		text, err = prompt.Secret(ctx, s.a.In, s.a.Err, label, setup.MaxToken+1, isToken)
 	default:
 		var raw []byte
 		raw, err = textfile.Read(file)
@@ -140,10 +140,15 @@ func (s *session) readToken(ctx context.Context, file string) (text string, err 
 	return strings.TrimSpace(text), err
 }
 
+func isToken(text string) bool {
+	_, err := parseToken(text)
+	return err == nil
+}
+
 func parseToken(text string) (setup.Token, error) {
 	// The line that create and add print begins with the host.
-	if words := strings.Fields(text); len(words) == 2 && strings.HasPrefix(words[1], "ajn_") {
-		text = words[1]
+	if words := strings.Fields(text); len(words) >= 2 && !strings.HasPrefix(text, "ajn_") && strings.HasPrefix(words[1], "ajn_") {
+		text = strings.Join(words[1:], "")
 	}
 
 	token, err := setup.ParseToken(text)
@@ -157,7 +162,7 @@ func parseToken(text string) (setup.Token, error) {
 	case strings.Count(text, "ajn_") > 1:
 		err = errors.New("the input has more than one set-up token")
 	default:
-		err = errors.New("the set-up token is incomplete or changed; a line break in a pasted one cuts it off")
+		err = errors.New("the set-up token is incomplete or changed")
 	}
 	return token, cli.Fail(cli.ExitUsage, err, "copy one whole token from the output of agentos cluster create or agentos cluster add")
 }
@@ -231,7 +236,7 @@ func (s *session) fetch(ctx context.Context, token setup.Token) error {
 
 	bundle, secret, err := cluster.Dial(nil).FetchSetup(ctx, token, ln)
 	if err != nil {
-		return cli.WithHint(err, "") // whose message says what to do
+		return cli.WithHint(err, s.otherClusterPort(token.Host)) // otherwise the message says what to do
 	}
 
 	files, err := s.adopt(bundle, host, needsCertificate)
@@ -343,6 +348,9 @@ func (s *session) save(token setup.Token, files []setup.File, secret trust.JoinS
 		}
 	}
 
+	if err := s.writeTrustFile(); err != nil {
+		return err
+	}
 	if err := s.m.Write(clusterIDFile, []byte(token.ClusterID+"\n"), machine.Operator); err != nil {
 		return err
 	}

@@ -114,7 +114,8 @@ func (c *access) merge(saved cli.NamedContext, namedTenant bool) {
 	c.APIURL = c.mergeURLs(saved.APIURL, c.standard.APIURL)
 	c.AdminURL = cmp.Or(saved.AdminURL, c.AdminURL)
 
-	if saved.CAFile != filepath.Join(c.KeyDir, filepath.Base(production.APICertificate)) {
+	standard := []string{filepath.Join(c.KeyDir, filepath.Base(production.APICertificate)), filepath.Join(c.KeyDir, production.TrustFile)}
+	if !slices.Contains(standard, saved.CAFile) {
 		c.CAFile = cmp.Or(saved.CAFile, c.CAFile)
 	}
 	if namedTenant && saved.Tenant != c.TenantID {

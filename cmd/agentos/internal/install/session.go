@@ -77,7 +77,7 @@ func open(a *cli.App, config string, lock bool) (*session, error) {
 		err = m.Lock()
 	}
 	if err == nil {
-		s.own, err = m.Settings()
+		s.own, err = s.readSettings()
 	}
 	if err == nil {
 		err = s.use(machine.Settings{"data-dir": m.DefaultDataDir()})
@@ -111,7 +111,31 @@ func (s *session) defaultsAt(host production.Host) machine.Settings {
 		"join-secret-file":  s.m.Path(production.JoinSecret),
 		"api-tls-cert-file": s.m.Path(production.APICertificate),
 		"api-tls-key-file":  s.m.Path(production.APIKey),
-	}.Over(host.Listeners())
+	}.Over(s.listenersAt(host))
+}
+
+// listenersAt returns the host's addresses, with the ports on which the machine's own settings listen.
+// The cluster port stays, because tokens and members know the host by that port.
+func (s *session) listenersAt(host production.Host) machine.Settings {
+	all := host.Listeners()
+	for _, listener := range []string{"api", "federation", "gossip"} {
+		_, port, _ := net.SplitHostPort(s.own[listener+"-listen"])
+		if port != "" && port != "0" {
+			all[listener+"-advertise"] = net.JoinHostPort(host.Name, port)
+		}
+	}
+	return all
+}
+
+// otherClusterPort returns a hint if the node doesn't listen on the port of this address, and otherwise "".
+func (s *session) otherClusterPort(address string) string {
+	_, own, _ := net.SplitHostPort(s.options.ClusterListen)
+	_, called, _ := net.SplitHostPort(address)
+	if own == called {
+		return ""
+	}
+	return fmt.Sprintf("cluster_listen has the port %s, but members call %s; remove that setting, and choose the ports with HOST:PORT",
+		own, called)
 }
 
 // checkOwn fails if the machine's own settings contradict those that the node must have.
@@ -123,10 +147,15 @@ func (s *session) checkOwn(required machine.Settings) error {
 
 	for _, name := range []string{"mode", "organization", "stack-id"} {
 		own, wanted := s.own[name], required[name]
-		if own != "" && wanted != "" && own != wanted {
-			return conflict("remove that line if this machine has no other node",
-				"%s sets %s to %s, but this node needs %s", s.m.Config, node.Key(name), own, wanted)
+		if own == "" || wanted == "" || own == wanted {
+			continue
 		}
+
+		hint := "remove that line if this machine has no other node"
+		if who, _ := s.m.Identity(s.options.DataDir); who.ClusterID != "" {
+			hint = fmt.Sprintf("this machine is a member of %s, as %s; check --organization and the host", who.Organization, who.StackID)
+		}
+		return conflict(hint, "%s sets %s to %s, but this node needs %s", s.m.Config, node.Key(name), own, wanted)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (f *offerFlags) putForCustomer(a *cli.App, cmd *cobra.Command, c *cli.Conn)
 			t.Row("a2a whole", access.A2AWholeURL+" (for the A2A clients of frameworks)")
 		}
 		if strings.HasPrefix(access.OpenAIURL, "https:") {
-			t.Row("certificate", "also send keys/api.crt, unless a public CA issued it; use it as in curl --cacert api.crt")
+			t.Row("certificate", "also send keys/api-ca.crt (without one, keys/api.crt) for curl --cacert, unless you use a public CA")
 		}
 	}))
 }

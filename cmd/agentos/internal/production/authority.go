@@ -10,11 +10,15 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/peer/trust"
 )
+
+// TrustFile is the name of the file with which clients verify all members.
+const TrustFile = "api-ca.crt"
 
 // CA signs certificates of the API.
 type CA struct {
@@ -61,8 +65,7 @@ func (ca *CA) Issue(organization string, names []string) (chain, key []byte, err
 	return []byte(text), key, err
 }
 
-// sign returns a certificate for these names and loopback, followed by that of the CA. A client that
-// trusts this text therefore also trusts the CA's other certificates.
+// sign returns a certificate for these names and loopback, followed by that of the CA.
 func (ca *CA) sign(public crypto.PublicKey, organization string, names []string, now time.Time) (string, error) {
 	issuer := ca.pair.Leaf
 	if now.After(issuer.NotAfter) {
@@ -77,6 +80,10 @@ func (ca *CA) sign(public crypto.PublicKey, organization string, names []string,
 	}
 
 	names = slices.Concat(names, []string{"127.0.0.1", "localhost"})
+	for i, name := range names {
+		names[i] = strings.TrimSuffix(name, ".") // RFC 5280, section 4.2.1.6, allows no final dot
+	}
+
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if ip := net.ParseIP(name); ip != nil {
@@ -123,6 +130,15 @@ func (c Chain) PEM() (text []byte) {
 		text = append(text, encodeCertificate(certificate.Raw)...)
 	}
 	return text
+}
+
+// Trusted returns the certificates that a client needs. With a generated CA, that is the CA's alone,
+// because Java's keytool imports only the first certificate of a file.
+func (c Chain) Trusted() Chain {
+	if c.Generated() && len(c) > 1 {
+		return c[1:]
+	}
+	return c
 }
 
 // Generated reports whether the certificate is from a generated CA, or is the self-signed one of an

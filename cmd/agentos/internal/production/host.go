@@ -42,7 +42,7 @@ func ParseHost(text string) (Host, error) {
 		}
 	}
 
-	h.Name = strings.ToLower(strings.Trim(h.Name, "[]"))
+	h.Name = strings.ToLower(strings.TrimSuffix(strings.Trim(h.Name, "[]"), "."))
 	if !ValidName(h.Name) || strings.HasPrefix(h.Name, "*") || net.ParseIP(h.Name).IsUnspecified() {
 		return h, fmt.Errorf("invalid host %q: must be [NAME=]HOST[:PORT]; %s", text, hostCharacters)
 	}
@@ -62,6 +62,13 @@ func ValidName(name string) bool {
 		return true
 	}
 	return !strings.Contains(name, ":") && trust.ValidAddresses([]string{strings.TrimPrefix(name, "*.") + ":1"}) == nil
+}
+
+// OnLoopback reports whether the host, as it is written, means the caller's own machine. It resolves no
+// name, because Debian resolves a machine's real name to 127.0.1.1.
+func (h Host) OnLoopback() bool {
+	name := strings.ToLower(strings.TrimSuffix(h.Name, "."))
+	return name == "localhost" || strings.HasSuffix(name, ".localhost") || net.ParseIP(name).IsLoopback()
 }
 
 // DefaultStackID returns the name of a node that the user hasn't named.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/mattn/go-isatty"
 	"golang.org/x/sys/unix"
@@ -16,8 +17,9 @@ import (
 )
 
 // Secret reads at most limit bytes from stdin. On a terminal it writes the label to out, and reads one
-// line without showing it.
-func Secret(ctx context.Context, stdin io.Reader, out io.Writer, label string, limit int64) (string, error) {
+// line without showing it. Lines that were pasted with that one are added until the text is complete, and
+// the rest is discarded, so that no part of a secret reaches the shell.
+func Secret(ctx context.Context, stdin io.Reader, out io.Writer, label string, limit int64, complete func(string) bool) (string, error) {
 	in := io.LimitReader(stdin, limit)
 
 	terminal, isFile := stdin.(*os.File)
@@ -37,10 +39,11 @@ func Secret(ctx context.Context, stdin io.Reader, out io.Writer, label string, l
 
 	// A read from a terminal can't be interrupted, so after a signal it ends with the process.
 	var line string
+	lines := bufio.NewReader(in)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		line, err = bufio.NewReader(in).ReadString('\n')
+		line, err = lines.ReadString('\n')
 	}()
 
 	select {
@@ -52,7 +55,35 @@ func Secret(ctx context.Context, stdin io.Reader, out io.Writer, label string, l
 	if errors.Is(err, io.EOF) {
 		return line, nil
 	}
+	if err != nil {
+		return "", err
+	}
+
+	rest, err := readPending(int(terminal.Fd()), lines)
+	for next := range strings.Lines(rest) {
+		if !complete(line) {
+			line += next
+		}
+	}
 	return line, err
+}
+
+// readPending returns the terminal's input until it pauses, including a line that has no end yet.
+func readPending(terminal int, in io.Reader) (string, error) {
+	mode, err := unix.IoctlGetTermios(terminal, getTermios)
+	if err != nil {
+		return "", err
+	}
+
+	mode.Lflag &^= unix.ICANON
+	mode.Cc[unix.VMIN] = 0
+	mode.Cc[unix.VTIME] = 5 // tenths of a second
+	if err := unix.IoctlSetTermios(terminal, setTermios, mode); err != nil {
+		return "", err
+	}
+
+	text, err := io.ReadAll(in)
+	return string(text), err
 }
 
 func hideInput(terminal int) (restore func(), err error) {
@@ -63,6 +94,6 @@ func hideInput(terminal int) (restore func(), err error) {
 
 	hidden := *before
 	hidden.Lflag &^= unix.ECHO
-	restore = func() { _ = unix.IoctlSetTermios(terminal, setTermios, before) }
+	restore = func() { _ = unix.IoctlSetTermios(terminal, flushTermios, before) }
 	return restore, unix.IoctlSetTermios(terminal, setTermios, &hidden)
 }

@@ -4,6 +4,7 @@ import "golang.org/x/sys/unix"
 
 // The requests that read and change the attributes of a terminal.
 const (
-	getTermios = unix.TIOCGETA
-	setTermios = unix.TIOCSETA
+	getTermios   = unix.TIOCGETA
+	setTermios   = unix.TIOCSETA
+	flushTermios = unix.TIOCSETAF // also discards pending input
 )

@@ -132,12 +132,14 @@ func (s *setUp) checkRights() {
 cluster.id root:root 600
 keys root:agentos 750
 node.yaml root:agentos 640
+keys/api-ca.crt root:agentos 640
 keys/api.crt root:agentos 640
 keys/api.pem root:agentos 640
 keys/gossip.key root:agentos 640
 keys/join.secret root:agentos 640
 keys/seal.key root:agentos 640
 .config/agentos/acme/admin.key ann 600
+.config/agentos/acme/api-ca.crt ann 644
 .config/agentos/acme/api-urls ann 600
 .config/agentos/acme/api.crt ann 644
 .config/agentos/acme/owner.key ann 600
