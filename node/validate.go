@@ -62,7 +62,8 @@ func (o Options) validateMemoryLimit() error {
 	if number := int64(o.MemoryLimit); number >= 32 && number < 1<<20 {
 		example = number
 	}
-	return refuse("memory-limit", "%d bytes are too few: must be 0 or at least %v, with a unit as in %dMiB", int64(o.MemoryLimit), least, example)
+	return refuse("memory-limit", "%d bytes are too few: must be 0 or at least %v, with a unit as in %dMiB",
+		int64(o.MemoryLimit), least, example)
 }
 
 // validateTrustDomain returns an error if no certificate can contain the trust domain.

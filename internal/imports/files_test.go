@@ -25,7 +25,7 @@ var ownWrites = []struct{ path, call, why string }{
 	{"backup/s3_upload.go", "CreateTemp", "a buffer, which is removed"},
 	{"node/verify.go", "MkdirTemp", "a trial, which is removed"},
 	{"node/internal/datadir/datadir.go", "OpenFile", "a lock"},
-	{"cmd/agentos/internal/cli/config.go", "OpenFile", "a lock"},
+	{"cmd/agentos/internal/userconfig/userconfig.go", "OpenFile", "a lock"},
 	{"cmd/agentos/internal/outfile/outfile.go", "OpenFile", "a pipe or a device"},
 	{"cmd/agentos/internal/fleet/fleet.go", "OpenFile", "a lock"},
 	{"cmd/agentos/internal/fleet/preflight.go", "CreateTemp", "a probe, which is removed"},

@@ -99,7 +99,8 @@ func TestSudo_context(t *testing.T) {
 	s.run(fmt.Sprint("chown ", callerID, " ", key))
 
 	// Step 1 of "Recover from a leak".
-	s.run(s.asAnn("cp -r .config/agentos/acme leaked && sudo agentos admin recover --data-dir " + s.etc + "/data --revoke-others >/dev/null"))
+	s.run(s.asAnn("cp -r .config/agentos/acme leaked"))
+	s.run(s.asAnn("sudo agentos admin recover --data-dir " + s.etc + "/data --revoke-others >/dev/null"))
 	s.run(s.asAnn("sudo agentos node context && agentos keys list --tenant tnt_main --all && agentos runs list"), "refuses the key")
 	s.want(4, s.asAnn("agentos tenants list --key-file leaked/admin.key"))
 
@@ -142,7 +143,8 @@ func TestHosts_names(t *testing.T) {
 	t.Parallel()
 	a, b, c := newSystem(t, "a"), newMachine(t, "b"), newSystem(t, "c")
 
-	create := fmt.Sprintf("agentos cluster create --organization acme --names agents.acme.example. a.acme.test.:%d b.acme.test:%d c.acme.tset:%d",
+	create := fmt.Sprintf("agentos cluster create --organization acme --names agents.acme.example. "+
+		"a.acme.test.:%d b.acme.test:%d c.acme.tset:%d",
 		a.port, b.port, c.port)
 	if output := a.run(a.asRoot(create), "c.acme.tset doesn't resolve"); strings.Contains(output, "b.acme.test doesn't") {
 		t.Errorf("got %s, want no warning for a name that resolves", output)

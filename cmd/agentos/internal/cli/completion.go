@@ -92,7 +92,7 @@ func arguments() map[string]completer {
 		},
 		"CONTEXT": func(_ context.Context, a *App, _ []string) ([]string, error) {
 			var all contexts
-			err := a.readConfig(contextsFile, &all)
+			err := a.UserConfig().Read(contextsFile, &all)
 			return all.names(), err
 		},
 		"ORGANISATION/AGENT": listed(RoleUser, (*client.Client).Catalog, func(v *client.CatalogEntry) (string, string) {

@@ -1,102 +1,17 @@
 package cli
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
-	"github.com/nexixai/agentos/internal/durable"
-	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/cmd/agentos/internal/userconfig"
 	"github.com/nexixai/agentos/node"
 )
 
-// configPath returns the path of a file in the user's configuration directory.
-func (a *App) configPath(file string) (string, error) {
-	if dir := a.Getenv("XDG_CONFIG_HOME", ""); dir != "" {
-		return filepath.Join(dir, "agentos", file), nil
-	}
-	if home := a.Getenv("HOME", ""); home != "" {
-		return filepath.Join(home, ".config", "agentos", file), nil
-	}
-	return "", fmt.Errorf("can't determine where to store %s: set XDG_CONFIG_HOME or HOME", file)
-}
-
-// readConfig decodes a file of the configuration directory into v. It leaves v unchanged if there
-// is no such file or directory.
-func (a *App) readConfig(file string, v any) error {
-	if name, caller := a.callersConfig(file); caller != nil {
-		return caller.Do(func() error { return readJSON(name, v) })
-	}
-
-	name, noDirectory := a.configPath(file)
-	if noDirectory != nil {
-		return nil
-	}
-	return readJSON(name, v)
-}
-
-func readJSON(name string, v any) error {
-	raw, err := textfile.Read(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = json.Unmarshal(raw, v)
-	}
-	if err != nil {
-		return fmt.Errorf("failed to read %s: %w", name, err)
-	}
-	return nil
-}
-
-// changeConfig reads a file into v, calls change, and writes v back, readable only by its owner.
-// Concurrent commands wait for each other.
-func (a *App) changeConfig(file string, v any, change func() error) error {
-	if name, caller := a.callersConfig(file); caller != nil {
-		return caller.Do(func() error { return changeJSON(name, v, change) })
-	}
-	return a.changeOwnConfig(file, v, change)
-}
-
-// changeOwnConfig is changeConfig for a file that is never that of sudo's caller.
-func (a *App) changeOwnConfig(file string, v any, change func() error) error {
-	name, err := a.configPath(file)
-	if err != nil {
-		return err
-	}
-	return changeJSON(name, v, change)
-}
-
-func changeJSON(name string, v any, change func() error) error {
-	if err := durable.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-		return err
-	}
-	lock, err := os.OpenFile(name+".lock", os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return fmt.Errorf("failed to lock %s: %w", lock.Name(), err)
-	}
-	if err := readJSON(name, v); err != nil {
-		return err
-	}
-	if err := change(); err != nil {
-		return err
-	}
-	raw, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return err
-	}
-	return node.WriteFile(name, append(raw, '\n'), 0o600)
-}
+// UserConfig returns the user's configuration directory.
+func (a *App) UserConfig() userconfig.Dir { return userconfig.Dir{Getenv: a.Getenv} }
 
 // EnvFile returns the path of the settings file next to the state directory, which up writes once and people edit: .agentos.env
 // for .agentos.

@@ -46,7 +46,7 @@ has an idempotency key.`,
 				return UsageError("invalid context name %q: must contain only letters, digits, '.', '_' and '-'", args[0])
 			}
 			var all contexts
-			err := a.changeConfig(contextsFile, &all, func() error {
+			err := a.UserConfig().Change(contextsFile, &all, func() error {
 				c := all.Contexts[args[0]]
 				c.Name = args[0]
 				if err := c.update(cmd); err != nil {
@@ -143,7 +143,7 @@ func (a *App) contextsUseCommand() *cobra.Command {
 				return UsageError("agentos contexts use requires one context name, or --none")
 			}
 			var all contexts
-			err := a.changeConfig(contextsFile, &all, func() (err error) {
+			err := a.UserConfig().Change(contextsFile, &all, func() (err error) {
 				if all.Current = ""; !unset {
 					all.Current = args[0]
 					_, err = all.get(args[0])
@@ -170,7 +170,7 @@ func (a *App) contextsListCommand() *cobra.Command {
 		Use: "list", Short: "List the contexts", Example: "  agentos contexts list", Args: NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var all contexts
-			if err := a.readConfig(contextsFile, &all); err != nil {
+			if err := a.UserConfig().Read(contextsFile, &all); err != nil {
 				return err
 			}
 			list := []NamedContext{}
@@ -197,7 +197,7 @@ func (a *App) contextsGetCommand() *cobra.Command {
 		Args: ExactArgs(1, "one context name"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var all contexts
-			if err := a.readConfig(contextsFile, &all); err != nil {
+			if err := a.UserConfig().Read(contextsFile, &all); err != nil {
 				return err
 			}
 			c, err := all.get(args[0])
@@ -223,7 +223,7 @@ func (a *App) contextsDeleteCommand() *cobra.Command {
 		Args: ExactArgs(1, "one context name"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var all contexts
-			err := a.changeConfig(contextsFile, &all, func() error {
+			err := a.UserConfig().Change(contextsFile, &all, func() error {
 				_, err := all.get(args[0])
 				if delete(all.Contexts, args[0]); all.Current == args[0] {
 					all.Current = ""

@@ -14,10 +14,11 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/userconfig"
 	"github.com/nexixai/agentos/node"
 )
 
-const contextsFile = "contexts.json"
+const contextsFile = userconfig.Contexts
 
 // NamedContext says which cluster commands call, and with which keys. It holds paths, never keys.
 type NamedContext struct {
@@ -43,7 +44,7 @@ func (c *contexts) names() []string { return slices.Sorted(maps.Keys(c.Contexts)
 // readContexts returns the saved contexts.
 func (a *App) readContexts() (*contexts, error) {
 	all := new(contexts)
-	err := a.readConfig(contextsFile, all)
+	err := a.UserConfig().Read(contextsFile, all)
 	return all, err
 }
 
@@ -122,6 +123,9 @@ func (a *App) chooseContext(flags *pflag.FlagSet) error {
 // ContextGiven reports whether the command line has --context.
 func (a *App) ContextGiven() bool { return a.tree.PersistentFlags().Changed("context") }
 
+// BorrowsContext reports whether root uses the current context of sudo's caller, because nothing names a cluster.
+func (a *App) BorrowsContext() bool { return a.context.current && a.UserConfig().BorrowsContexts() }
+
 // NamesCluster reports whether a context, a URL or the only saved login applies, instead of the deployment.
 func (a *App) NamesCluster() bool {
 	c, err := a.selectedContext()
@@ -142,7 +146,7 @@ func (a *App) NamesCluster() bool {
 // context if there is none. current reports whether commands now use c without further flags.
 func (a *App) AddContext(c NamedContext) (current bool, err error) {
 	var all contexts
-	err = a.changeOwnConfig(contextsFile, &all, func() error {
+	err = a.UserConfig().ChangeOwn(contextsFile, &all, func() error {
 		if old, taken := all.Contexts[c.Name]; taken && old != c {
 			return fmt.Errorf("refusing to overwrite context %s, which already exists with different settings", c.Name)
 		} else if !taken {
@@ -171,7 +175,7 @@ func (a *App) RefreshContext(c NamedContext, change func(*NamedContext)) error {
 	}
 
 	all = new(contexts)
-	return a.changeConfig(contextsFile, all, func() error {
+	return a.UserConfig().Change(contextsFile, all, func() error {
 		if saved, found := all.Contexts[c.Name]; found {
 			change(&saved)
 			all.Contexts[c.Name] = saved
@@ -182,7 +186,7 @@ func (a *App) RefreshContext(c NamedContext, change func(*NamedContext)) error {
 
 // KeyDir returns the directory for the keys of a context, beside the file of contexts.
 func (a *App) KeyDir(contextName string) (string, error) {
-	dir, err := a.configPath(contextName)
+	dir, err := a.UserConfig().Path(contextName)
 	if err != nil {
 		return "", err
 	}
@@ -221,7 +225,7 @@ func (a *App) selectedContext() (*NamedContext, error) {
 		return nil, nil
 	}
 	var all contexts
-	if err := a.readConfig(contextsFile, &all); err != nil {
+	if err := a.UserConfig().Read(contextsFile, &all); err != nil {
 		return nil, err
 	}
 	name := cmp.Or(a.context.name, all.Current)
@@ -230,15 +234,19 @@ func (a *App) selectedContext() (*NamedContext, error) {
 	}
 	found, err := all.get(name)
 	if err == nil {
-		err = a.checkCallersFiles(found)
+		err = a.UserConfig().CheckBorrowed(name, found.KeyFile, found.AdminKeyFile, found.CAFile)
 	}
 	return &found, err
 }
 
 // hintAtContexts names the saved contexts if err says that there is no deployment, and none is current.
 func (a *App) hintAtContexts(err error) error {
-	var all contexts
-	if !errors.Is(err, fleet.ErrNoDeployment) || !a.context.current || a.readConfig(contextsFile, &all) != nil || len(all.Contexts) == 0 {
+	if !errors.Is(err, fleet.ErrNoDeployment) || !a.context.current {
+		return err
+	}
+
+	all, unreadable := a.readContexts()
+	if unreadable != nil || len(all.Contexts) == 0 {
 		return err
 	}
 	return Fail(ExitNotFound, err, "no current context: use --context NAME, or run agentos contexts use NAME; available "+

@@ -133,8 +133,9 @@ func (a *App) fitting(cmd *cobra.Command, hint string) string {
 		if cmd != nil && cmd.CommandPath() == "agentos logs" && a.NamesCluster() {
 			return "production nodes log to standard error; use journalctl, docker logs or kubectl logs"
 		}
-		if hidden := a.hintAtHiddenContexts(); hidden != "" {
-			return hidden
+		if hidden := a.UserConfig().HiddenContexts(); hidden != "" {
+			return "XDG_CONFIG_HOME hides the contexts in " + Escape(hidden) + "; unset it, or run " +
+				"sudo --preserve-env=XDG_CONFIG_HOME agentos node context"
 		}
 		if cmd != nil && cmd.CommandPath() == "agentos status" {
 			return "agentos up creates a local deployment; agentos cluster status shows a production cluster, " +

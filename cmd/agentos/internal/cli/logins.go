@@ -14,8 +14,8 @@ const loginsFile = "logins.json"
 
 func (a *App) logins() logins.Store {
 	return logins.Store{
-		Read:       func(v any) error { return a.readConfig(loginsFile, v) },
-		Change:     func(v any, change func() error) error { return a.changeConfig(loginsFile, v, change) },
+		Read:       func(v any) error { return a.UserConfig().Read(loginsFile, v) },
+		Change:     func(v any, change func() error) error { return a.UserConfig().Change(loginsFile, v, change) },
 		ReadSecret: readKey,
 	}
 }

@@ -108,7 +108,7 @@ is not the package's, and AGENTOS_CONFIG does so if there is no context.`,
 				return withSocket(a, cmd, dir, show)
 			}
 
-			keyless := a.BorrowsContexts() && install.HasNode(a) // root has no context of its own
+			keyless := a.BorrowsContext() && install.HasNode(a) // root has no context of its own
 			if config != "" || keyless {
 				return install.WithNode(cmd.Context(), a, config, show)
 			}

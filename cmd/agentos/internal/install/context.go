@@ -128,7 +128,7 @@ func (s *session) warnOfOtherHome() {
 	case caller.Home == "":
 		s.say("warning: the home directory of %s is unknown, so the context is root's; "+
 			"for your own, run sudo SUDO_HOME=$HOME agentos node context", name)
-	case caller.Home != s.a.Getenv("HOME", "") && s.a.HasOwnContexts():
+	case caller.Home != s.a.Getenv("HOME", "") && s.a.UserConfig().HasContexts():
 		s.say("the context belongs to %s; root has contexts of its own, so run further commands as %[1]s", name)
 	}
 }

@@ -67,7 +67,8 @@ func (s *session) proveFirstHost(ctx context.Context, who machine.Identity) erro
 	defer ln.Close()
 
 	if err := callSelf(ctx, ln, s.options.ClusterAdvertise); err != nil {
-		hint := cmp.Or(s.otherClusterPort(s.options.ClusterAdvertise), "name this machine first, check the spelling, and open its cluster port")
+		hint := cmp.Or(s.otherClusterPort(s.options.ClusterAdvertise),
+			"name this machine first, check the spelling, and open its cluster port")
 		return cli.Fail(cli.ExitUnreachable,
 			fmt.Errorf("the first host must be this machine, but %s doesn't lead here: %w", s.options.ClusterAdvertise, err),
 			hint+"; nothing was written")
