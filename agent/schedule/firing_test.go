@@ -200,6 +200,11 @@ func TestSchedule_Refused(t *testing.T) {
 		if v := get(); len(r.at) != 1 || v.Status != schedule.Paused || !strings.Contains(v.PausedBecause, "usr_a") || len(v.NextAt) != 0 {
 			t.Errorf("runs at %v: %+v", r.at, v)
 		}
+
+		held, _, err := r.service.Pause(t.Context(), member("tnt_a"), "sch_a")
+		if err != nil || !held.PausedByPerson() {
+			t.Errorf("got %+v and %v, want a pause that a put keeps", held, err)
+		}
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,7 +23,25 @@ var _ = register(feature{
 	counters: []string{"answered chat calls"},
 	actions:  []action{{3, callAsModel}},
 	check:    checkChats,
+	windDown: cancelWaitingChats,
 })
+
+// waitsInChat reports whether a run of a chat's request waits for a person.
+func (w *world) waitsInChat(r *request) bool {
+	waits := func(run *modelRun) bool { return run.request == r && run.waitsForPerson() }
+	return r != nil && r.inChat && slices.ContainsFunc(w.unfinished(), waits)
+}
+
+// cancelWaitingChats cancels the runs that would wait for a day, once their own limit has passed.
+func cancelWaitingChats(w *world) bool {
+	for _, r := range w.unfinished() {
+		if w.waitsInChat(r.request) && time.Since(r.created.time) > r.request.limit() {
+			_, err := r.org.admin.CancelRun(w.ctx(), r.id)
+			w.accepted(err)
+		}
+	}
+	return true
+}
 
 // chatCall is a call of a model API, with its retry.
 type chatCall struct {
@@ -40,6 +59,7 @@ type chatCalls struct{ all []*chatCall }
 func (d *draw) newChatRequest(adjust func(*request)) *request {
 	r := d.newRequestWith(func(r *request) {
 		r.padding = 0
+		r.inChat = true
 		adjust(r)
 	})
 

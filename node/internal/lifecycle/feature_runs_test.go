@@ -73,7 +73,7 @@ const grace = 15 * time.Second
 
 func checkDeadlines(w *world) {
 	for _, r := range w.unfinished() {
-		if r.request == nil {
+		if r.request == nil || w.waitsInChat(r.request) {
 			continue
 		}
 		start := r.created.time

@@ -23,6 +23,8 @@ type request struct {
 	user   int // index of userPolicies
 	create client.RunCreate
 	member string // the tenant member that sends it in place of the user, or ""
+	// inChat says that it is a call of a model API. Its run has the default limits, and so waits a day for a person.
+	inChat bool
 
 	tags    int // number of effects in its program
 	padding int // bytes to add to the input of its next effect

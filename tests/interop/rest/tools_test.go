@@ -89,7 +89,10 @@ func TestHTTPTool_warnings(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.write("a.yaml", "{kind: http, config: {method: GET, url: 'http://127.0.0.1:1/orders/{id}'}}")
-	w.cli(0, "tools put tool.a --file a.yaml", "each call is a POST", "%7Bid%7D", "kind rest")
+	w.cli(2, "tools put tool.a --file a.yaml", `Unknown field "tool.config.method"`)
+
+	w.write("a.yaml", "{kind: http, config: {url: 'http://127.0.0.1:1/orders/{id}'}}")
+	w.cli(0, "tools put tool.a --file a.yaml", "%7Bid%7D", "kind rest")
 }
 
 // TestKill: a POST whose node is killed isn't repeated, and the model is told to check.
