@@ -129,7 +129,7 @@ func (o *organisation) define() {
 	o.Cleanup(hook.Close)
 	o.do("POST", "/v1/admin/tenants", `{"tenant_create":{"tenant_id":"tnt_busy","name":"Busy","run_retention_ms":86400000}}`)
 	o.do("PUT", "/v1/admin/tenants/tnt_busy/quotas", `{"quota_config":{"tools":{"tool_calls_per_minute":1000},
-		"models":{"max_requests_per_minute":1000,"token_budget":{"window":"hour","max_total_tokens":10000000}}}}`)
+		"models":{"max_requests_per_minute":1000,"token_budget":{"window":"hour","max_tokens":10000000}}}}`)
 	key, err := o.admin.IssueKey(o.Context(), busyTenant, client.KeyCreate{PrincipalID: "svc_busy", Roles: []string{"tenant_admin", "tenant_worker"}})
 	o.must(err)
 	rotated, err := o.admin.RotateKey(o.Context(), busyTenant, key.ID, time.Hour)

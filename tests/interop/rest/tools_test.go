@@ -172,7 +172,7 @@ func TestDiff_restrictions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for schema, wants := range map[string][]string{
-		`{id: {type: string, pattern: '^(?!a)'}}`: {"pattern is not checked", "not restricted by caller", "contain a credential"},
+		`{id: {type: string, pattern: '^(?!a)'}}`: {"pattern is not checked", "not restricted by caller", "config.url: (secret)"},
 		`{id: {}, user: {type: integer}}`:         {"its type must be string"},
 		`{id: {}}, approval: always`:              {"operations[0].input_schema.approval"},
 	} {
