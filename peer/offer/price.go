@@ -30,12 +30,23 @@ type SentAmounts struct {
 
 func (a *SentAmounts) namesPrice() bool { return a.Fee != nil || a.Input != nil || a.Output != nil }
 
+// changesAnnounced reports whether the request has an announced price that the stored offer lacks.
+func (p *SentPrice) changesAnnounced(stored *registry.Offer) bool {
+	if p.Announced == nil {
+		return false
+	}
+	if stored == nil || stored.Announced == nil {
+		return true
+	}
+	return stored.Announced.Terms != p.Announced.Terms || !stored.Announced.From.Equal(p.Announced.From)
+}
+
 // protectPrice keeps the price of the stored offer if the request's terms name none, and refuses terms
 // that omit a part of that price. The command can't do so, because its terms have all amounts. The
 // command becomes conditional on the offer that was read.
 func (s *Seller) protectPrice(ctx context.Context, args *addArgs) error {
 	req := &args.Request
-	if req.Terms == nil || req.Sent == nil {
+	if req.Sent == nil || req.Terms == nil && req.Sent.Announced == nil {
 		return nil
 	}
 
@@ -44,6 +55,11 @@ func (s *Seller) protectPrice(ctx context.Context, args *addArgs) error {
 	switch {
 	case err != nil:
 		return err
+	case req.Sent.changesAnnounced(stored):
+		return fault.Invalid("offer.announced",
+			"offer.announced must be as the stored offer has it. To announce a price, send offer.terms with offer.from.")
+	case req.Terms == nil:
+		return nil
 	case stored == nil && toCustomer && !sent.namesPrice():
 		return errNoPrice()
 	case stored == nil:

@@ -182,6 +182,10 @@ func offerPrices(t *testing.T, m *market) {
 	m.buyer.Want(t, 409, "POST", "/v1/federation/catalog/globex/agt_x:use", harness.JSON(`{"use":{"expect_terms":{"per_run_usd":0.02}}}`))
 
 	m.add(t, true, "agt_x", "--per-run", "0.05", "--from", time.Now().Add(time.Hour).Format(time.RFC3339))
+	const otherAnnouncement = `{"offer":{"tenant_id":%q,"agent_id":"agt_x","organization":"acme","partner_tenant_id":%q,
+		"announced":{"terms":{"per_run_usd":9},"from":"2999-01-01T00:00:00Z"}}}`
+	edited := harness.JSON(otherAnnouncement, m.seller.ID, m.buyer.ID)
+	mentions(t, string(m.globex.Admin(t, 0).Want(t, 400, "POST", "/v1/federation/offers", edited).Body), "offer.from")
 	mentions(t, m.offers(t, true, "use", "globex/agt_x", "--no-redact"), "sent unredacted", "accepted terms stay")
 	mentions(t, m.offers(t, true, "use", "globex/agt_x", "--announced"), "announced", "sent unredacted")
 	completes("0.03")
