@@ -34,24 +34,6 @@ func TestCheckArguments(t *testing.T) {
 	}
 }
 
-func TestFindSetting(t *testing.T) {
-	for _, c := range []struct{ path, value, want string }{
-		{"agent.approval", `"always"`, "agent.approval"},
-		{"tool.aproval", `true`, "tool.aproval"},
-		{"run_options.requireApproval", `["tool.a"]`, "run_options.requireApproval"},
-		{"agent.tools", `[{"id":"tool.a","needs_approval":true}]`, "agent.tools[].needs_approval"},
-		{"agent.tooling", `{"require_approval":["tool.a"]}`, "agent.tooling.require_approval"},
-		{"agent.approval", `"never"`, ""},
-		{"agent.require_approval", `[]`, ""},
-		{"agent.approved_by", `"ann"`, ""},
-		{"agent.owner", `{"team":"approval"}`, ""},
-	} {
-		if got := approval.FindSetting(approval.Member{Path: c.path, Value: json.RawMessage(c.value)}); got != c.want {
-			t.Errorf("%s: %s: found %q, want %q", c.path, c.value, got, c.want)
-		}
-	}
-}
-
 func TestSameInput(t *testing.T) {
 	for _, c := range []struct {
 		a, b string

@@ -102,7 +102,8 @@ func Breaks(t Tree, dir string) (found []string) {
 
 // allowedChange matches a change of a request's default or range, with its operation and its field.
 var allowedChange = regexp.MustCompile(
-	"^[^ ]+: (\\w+) [^`]+`(?:[^`]*/)?([^`]+)`.*\\[request-property-(default-value-changed|default-value-removed|pattern-changed)]$")
+	"^[^ ]+: (\\w+) [^`]+(?:`query` request parameter )?`(?:[^`]*/)?([^`]+)`.*" +
+		"\\[request-(?:property|parameter)-(default-value-changed|default-value-removed|pattern-changed)]$")
 
 // isAnnounced reports whether a change is of a kind that /v1 allows where users gain, and the table
 // "Changed fields" in the changelog's section "Unreleased" has a row with its operation and its field.

@@ -102,7 +102,7 @@ func pricedChildren(t *testing.T, o trio) {
 	}
 
 	// A price that was lowered after the buyer accepted it applies at once.
-	o.initech.sell(t, "agt_of_initech", `{"per_run_usd":0.004,"cap_usd":0.004}`)
+	o.initech.sell(t, "agt_of_initech", `{"per_run_usd":0.004,"per_million_output_usd":0,"cap_usd":0.004}`)
 	if r := finished(t, acme, "agt_of_initech", "/tokens 500", ""); r.Status != "completed" || r.Usage.CostUSD != 0.004 {
 		t.Errorf("a run at a lower price is %s with %+v", r.Status, r.Usage)
 	}

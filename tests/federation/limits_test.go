@@ -228,7 +228,7 @@ func inheritedLimits(t *testing.T, c *couple) {
 	if r.Error == nil || r.Error.Code != "quota_exceeded" || strings.Contains(r.Error.Message, "47") {
 		t.Errorf("the run is %s with %+v", r.Status, r.Error)
 	}
-	c.there.Want(t, 200, "PUT", "/v1/agents/"+c.there.Agent, harness.JSON(`{"agent":{}}`))
+	c.there.Want(t, 200, "PUT", "/v1/agents/"+c.there.Agent, harness.JSON(`{"agent":{"run_defaults":null}}`))
 }
 
 // grantBudget lets a partner ask for more than the host's tenant has. The host's own runs must go on.
@@ -261,7 +261,7 @@ func grantBudget(t *testing.T, c *couple) {
 	if own := finished(t, c.there, c.there.Agent, "/tokens 500", ""); own.Status != "completed" {
 		t.Errorf("the host's own run is %s with %+v", own.Status, own.Error)
 	}
-	c.grant(t, nil)
+	c.grant(t, map[string]any{"quotas": nil})
 	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/admin/tenants/"+c.there.ID+"/quotas", map[string]any{"quota_config": harness.UnlimitedQuotas()})
 }
 

@@ -78,9 +78,9 @@ func TestCreate_Idempotent(t *testing.T) {
 	}
 	refused(t, tn.Do(t, "POST", path, harness.Body("x", map[string]any{"idempotency_key": "a"}), "Idempotency-Key", "b"), 400, "invalid_request")
 	refused(t, tn.Do(t, "POST", path, harness.Body("x", nil), "Idempotency-Key", strings.Repeat("k", 257)), 400, "invalid_request")
-	// Differences that don't matter: the order of members, unknown members, explicit defaults, and another trace.
+	// Differences that don't matter: the order of members, explicit defaults, and another trace.
 	first := tn.Want(t, 201, "POST", path, `{"input":{"type":"text","text":"y"}}`, "Idempotency-Key", "same")
-	again := tn.Want(t, 200, "POST", path, `{"run_options":{"max_steps":30,"priority":"normal"},"novel":1,"input":{"text":"y","type":"text"}}`,
+	again := tn.Want(t, 200, "POST", path, `{"run_options":{"max_steps":30,"priority":"normal"},"input":{"text":"y","type":"text"}}`,
 		"Idempotency-Key", "same", "traceparent", "00-"+strings.Repeat("1a", 16)+"-"+strings.Repeat("2b", 8)+"-01")
 	if first.Str("run.run_id") != again.Str("run.run_id") {
 		t.Errorf("the same request made two runs")

@@ -76,7 +76,7 @@ func TestApprovals_Edit(t *testing.T) {
 
 	// The tool changes meanwhile, so the edited input needs another approval.
 	putRefund(t, tn, 200, `"description":"changed",`)
-	if a := tn.Want(t, 200, "POST", path, approveWith(`,"comment":"ok","input":{"amount": 50}`)); a.Int("call.resolved.input.amount") != 50 {
+	if a := tn.Want(t, 200, "POST", path, approveWith(`,"input":{"amount": 50}`)); a.Int("call.resolved.input.amount") != 50 {
 		t.Errorf("resolved as %s", a.Body)
 	}
 	if list, _ = awaitApproval(t, tn, runID); list.Int("calls.0.input.amount") != 50 {
@@ -175,10 +175,10 @@ func TestApprovals_SettingsWithoutEffect(t *testing.T) {
 		{"/v1/tools/tool.w", `{"tool":{` + worker + `,"approval":"always"}}}`, "tool.config.approval"},
 		{"/v1/tools/tool.w", `{"tool":{` + worker + `}},"approval":"always"}`, "approval"},
 		{"/v1/tools/tool.w", `{"tool":{` + worker + `},"Approval":"always"}}`, "tool.Approval"},
-		{"/v1/tools/tool.w", `{"tool":{` + worker + `,"tools":{"a":{"approval":"always"}}}}}`, "tool.config.tools.a.approval"},
+		{"/v1/tools/tool.w", `{"tool":{` + worker + `,"tools":{"a":{"approval":"always"}}}}}`, "tool.config.tools"},
 		{"/v1/tools/tool.w", `{"tool":{` + worker + `},"input_schema":{"approval":"always"}}}`, "tool.input_schema.approval"},
 		{"/v1/tools/tool.w", `{"tool":{` + worker + `},"separate_approver":true}}`, "tool.separate_approver"},
-		{"/v1/tools/tool.w", `{"tool":{` + worker + `,"approval":"never"},"owner":"ann"}}`, ""},
+		{"/v1/tools/tool.w", `{"tool":{` + worker + `},"approval":"never"}}`, ""},
 		{"/v1/agents/agt_a", `{"agent":{"approval":"always"}}`, "agent.approval"},
 		{"/v1/agents/agt_a", `{"agent":{"run_defaults":{"require_approval":["tool.echo"]}}}`, "agent.run_defaults.require_approval"},
 		{runs, `{` + input + `,"require_approval":["tool.refund"]}`, "require_approval"},
@@ -187,7 +187,7 @@ func TestApprovals_SettingsWithoutEffect(t *testing.T) {
 		{runs, `{` + input + `,"context":{"metadata":{"approval":"always"}}}`, ""},
 		{"/v1/federation/runs:forward", `{"forward":{"run_request":{` + request + `,"approval":true}}}`, "forward.run_request.approval"},
 		{"/v1/schedules/sch_a", schedule + `,"approval":"always"}}}`, "schedule.run_request.approval"},
-		{"/v1/schedules/sch_a", schedule + `},"tooling":{"require_approval":["tool.echo"]}}}`, "schedule.tooling.require_approval"},
+		{"/v1/schedules/sch_a", schedule + `},"tooling":{"require_approval":["tool.echo"]}}}`, "schedule.tooling"},
 		{"/v1/schedules/sch_a", schedule + `,"tooling":{"require_approval":["tool.no"]}}}}`, "schedule.run_request.tooling.require_approval[0]"},
 	} {
 		method := "PUT"

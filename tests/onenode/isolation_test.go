@@ -123,7 +123,7 @@ func TestIsolation_TenantConfusion(t *testing.T) {
 	refused(t, bob.Do(t, "GET", "/v1/runs/"+run, nil, "X-Tenant-Id", bob.ID, "X-Tenant-Id", alice.ID), 400, "invalid_request")
 	refused(t, bob.Do(t, "GET", "/v1/runs/"+run, nil, "X-Tenant-Id", alice.ID, "X-Tenant-Id", alice.ID), 400, "invalid_request")
 	refused(t, bob.Do(t, "GET", "/v1/runs/"+run, nil, "X-Tenant-Id", bob.ID), 404, "not_found")
-	refused(t, bob.Do(t, "GET", "/v1/runs/"+run+"?tenant_id="+alice.ID, nil), 404, "not_found")
+	refused(t, bob.Do(t, "GET", "/v1/runs/"+run+"?tenant_id="+alice.ID, nil), 400, "invalid_request")
 	refused(t, bob.Do(t, "PUT", "/v1/agents/agt_mine", map[string]any{"agent": map[string]any{"name": "n", "model_ref": "tier:fast", "tenant_id": alice.ID}}), 403, "forbidden")
 	auth := func(tenant, principal string, scopes ...string) map[string]any {
 		return map[string]any{"auth": map[string]any{"tenant_id": tenant, "principal": map[string]any{"principal_id": principal, "principal_type": "user"}, "scopes": scopes}}

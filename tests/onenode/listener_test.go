@@ -100,7 +100,7 @@ func TestListener_ClusterOnce(t *testing.T) {
 	root := d.Admin(t)
 	const tokens = "/v1/admin/cluster/join-tokens"
 	first := root.Want(t, 201, "POST", tokens, `{"uses":2}`, "Idempotency-Key", "k")
-	again := root.Want(t, 200, "POST", tokens, `{"uses":2,"novel":1}`, "Idempotency-Key", "k")
+	again := root.Want(t, 200, "POST", tokens, `{ "uses": 2 }`, "Idempotency-Key", "k")
 	if first.Str("join_token.token") == "" || first.Str("join_token.token_id") != again.Str("join_token.token_id") ||
 		harness.Has(again.At(""), "join_token.token") || again.Header.Get("Idempotent-Replayed") != "true" {
 		t.Errorf("first %s, again %s", first.Body, again.Body)
@@ -115,15 +115,15 @@ func TestListener_ClusterOnce(t *testing.T) {
 	}
 }
 
-// TestListener_UnknownFields checks that every endpoint ignores unknown members, and refuses by name those that a format
-// defines but the node can't honour.
+// TestListener_UnknownFields checks that the node's own API refuses unknown members. The compatible APIs
+// ignore them, and refuse by name those that a format defines but the node can't honour.
 //
 // Requirements: V4.
 func TestListener_UnknownFields(t *testing.T) {
 	t.Parallel()
 	tn := suite.Tenant(t, nil)
-	tn.Want(t, 201, "POST", "/v1/agents/"+tn.Agent+"/runs", `{"novel":1,"input":{"type":"text","text":"x","novel":[{}]},"run_options":{"novel":{}},"context":{"novel":null}}`)
-	tn.Want(t, 201, "PUT", "/v1/agents/agt_novel", `{"novel":1,"agent":{"name":"n","model_ref":"tier:fast","novel":2}}`)
+	tn.Want(t, 400, "POST", "/v1/agents/"+tn.Agent+"/runs", `{"input":{"type":"text","text":"x","novel":[{}]}}`)
+	tn.Want(t, 400, "PUT", "/v1/agents/agt_novel", `{"agent":{"name":"n","model_ref":"tier:fast","novel":2}}`)
 	tn.Want(t, 200, "POST", "/v1/chat/completions", `{"model":"builtin/echo-1","novel":1,"messages":[{"role":"user","content":"x","novel":{}}]}`)
 	tn.Want(t, 200, "POST", "/v1/embeddings", `{"model":"builtin/hash-embed-1","input":"x","novel":1}`)
 	for _, field := range []string{"n", "logprobs", "functions", "prediction"} {

@@ -145,8 +145,9 @@ func TestReleased_URLsAreSealed(t *testing.T) {
 
 	shown := w.tenant.Want(t, 200, "GET", "/v1/tools/tool.shop", nil).Str("tool.config.url")
 	put := func(status int, toolID, kind, address string) harness.Answer {
-		const body = `{"tool":{"kind":%q,"config":{"url":%q,"operations":[{"name":"list","method":"GET","path":"/all"}]}}}`
-		return w.tenant.Want(t, status, "PUT", "/v1/tools/"+toolID, harness.JSON(body, kind, address))
+		operations := map[string]string{"rest": `,"operations":[{"name":"list","method":"GET","path":"/all"}]`}
+		body := harness.JSON(`{"tool":{"kind":%q,"config":{"url":%q%s}}}`, kind, address, operations[kind])
+		return w.tenant.Want(t, status, "PUT", "/v1/tools/"+toolID, body)
 	}
 	for _, refused := range []harness.Answer{
 		put(400, "tool.new", "rest", shown),

@@ -32,6 +32,8 @@ type secretsWorld struct {
 	cluster *harness.Cluster
 	tenant  *harness.Tenant
 	url     string
+	// released says that the cluster has started with a released binary.
+	released bool
 
 	// markers are the secrets by their fields. visible is no secret, and shows that a search can succeed.
 	markers map[string][]string
@@ -44,6 +46,7 @@ type secretsWorld struct {
 
 func newSecretsWorld(t *testing.T, binary string, members int) *secretsWorld {
 	w := &secretsWorld{T: t, markers: map[string][]string{}, visible: harness.Marker()}
+	w.released = binary != suite.Binary(t)
 	w.header = w.mark("ToolConfig.headers")
 	w.signingSecret = w.mark("ToolConfig.signing_secret")
 	w.clientSecret = w.mark("ToolConfig.oauth")
@@ -152,7 +155,8 @@ func (w *secretsWorld) privateKey() string {
 	return text
 }
 
-// putTools stores tools of all kinds with secrets, also in members that their kinds ignore.
+// putTools stores tools of all kinds with secrets. A released node also gets secrets in members
+// that their kinds ignore, which the current node refuses.
 func (w *secretsWorld) putTools() {
 	crm := mcpserver.Start(w.T, mcpserver.Latest, mcpserver.Tool{
 		Name: "find", Call: func(_ http.ResponseWriter, r *http.Request, _ mcpserver.Call) any {
@@ -161,9 +165,16 @@ func (w *secretsWorld) putTools() {
 	})
 
 	headers := fmt.Sprintf(`{"X-Key": %q, "Accept-Language": "en"}`, w.headerValue())
-	hook := fmt.Sprintf(`{"url":"%s/hook", "signing_secret":%q, "headers":%s, "header":{"X-Key":%q}, "oauth":%s}`,
-		w.url, w.signingSecret, headers, w.mark("ToolConfig.headers"), w.oauth("client_secret", w.mark("ToolConfig.oauth")))
-	ignored := fmt.Sprintf(`"headers":%s,"signing_secret":%q`, headers, w.signingSecret)
+	var ignored, ignoredByHook string
+	headersField := "headers"
+	if w.released {
+		ignored = fmt.Sprintf(`,"headers":%s,"signing_secret":%q`, headers, w.signingSecret)
+		ignoredByHook = fmt.Sprintf(`, "header":{"X-Key":%q}, "oauth":%s`,
+			w.mark("ToolConfig.headers"), w.oauth("client_secret", w.mark("ToolConfig.oauth")))
+		headersField = "Headers"
+	}
+	hook := fmt.Sprintf(`{"url":"%s/hook", "signing_secret":%q, "headers":%s%s}`,
+		w.url, w.signingSecret, headers, ignoredByHook)
 	rest := func(oauth string) string {
 		return fmt.Sprintf(`{"tool":{"kind":"rest","config":{"url":%q,"headers":%s,"oauth":%s,
 			"operations":[{"name":"list","description":"Lists orders.","method":"GET","path":"/orders"}]}}}`, w.url, headers, oauth)
@@ -172,13 +183,13 @@ func (w *secretsWorld) putTools() {
 	w.tools = map[string]string{
 		"tool.hook":    `{"tool":{"kind":"http","config":` + hook + `}}`,
 		"tool.guarded": `{"tool":{"kind":"http","approval":"always","config":` + hook + `}}`,
-		"tool.crm":     `{"tool":{"kind":"mcp","config":{"url":"` + crm.URL + `","Headers":` + headers + `}}}`,
+		"tool.crm":     `{"tool":{"kind":"mcp","config":{"url":"` + crm.URL + `","` + headersField + `":` + headers + `}}}`,
 		"tool.shop":    rest(w.oauth("client_secret", w.clientSecret)),
 		"tool.signed":  rest(w.oauth("private_key", w.privateKey())),
 		"tool.travel":  w.outsideAgent(w.oauth("client_secret", w.clientSecret)),
-		"tool.office":  `{"tool":{"kind":"worker","config":{"queue":"office",` + ignored + `}}}`,
-		"tool.helper":  `{"tool":{"kind":"agent","config":{"agent_id":"agt_fixture",` + ignored + `}}}`,
-		"tool.notes":   `{"tool":{"kind":"search","config":{"namespace":"notes",` + ignored + `}}}`,
+		"tool.office":  `{"tool":{"kind":"worker","config":{"queue":"office"` + ignored + `}}}`,
+		"tool.helper":  `{"tool":{"kind":"agent","config":{"agent_id":"agt_fixture"` + ignored + `}}}`,
+		"tool.notes":   `{"tool":{"kind":"search","config":{"namespace":"notes"` + ignored + `}}}`,
 	}
 	for toolID, body := range w.tools {
 		w.tenant.Want(w.T, 201, "PUT", "/v1/tools/"+toolID, body)

@@ -222,7 +222,7 @@ func compareJournals(t *testing.T, runID string, before, after []string) {
 func withoutVolatile(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
-		for _, name := range []string{"next_at", "skips", "head", "last_failure", "progress", "hook_url"} {
+		for _, name := range []string{"next_at", "skips", "head", "last_failure", "progress", "hook_url", "warnings"} {
 			delete(v, name)
 		}
 		for _, member := range v {

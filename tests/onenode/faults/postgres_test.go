@@ -127,7 +127,7 @@ func TestPostgres_refuses(t *testing.T) {
 	if n := p.Query(t, "SELECT count(*) FROM agentos.events WHERE tenant_id = '%s'", tn.ID); n != strconv.Itoa(2*len(events)-2) {
 		t.Errorf("%s events of two runs with %d each are copied", n, len(events))
 	}
-	if !harness.Poll(time.Minute, 100*time.Millisecond, func() bool { return metric(t, d, `agentos_delivery_dropped_total{receiver="postgres"}`) > 0 }) {
+	if !harness.Poll(time.Minute, 100*time.Millisecond, func() bool { return metric(t, d, "agentos_postgres_refused_runs") == 1 }) {
 		t.Error("the metrics don't count what was refused")
 	}
 	copied := func() string { // after two more rounds, since one may be under way
