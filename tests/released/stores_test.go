@@ -30,7 +30,7 @@ import (
 // version has a fixture, and so has the newest.
 var storeCommits = map[int]string{
 	1: harness.FirstRelease, 5: harness.SecondRelease, 9: "37a82de0", 14: "1a0dfc2b", 18: "3dcad1ab",
-	19: "988f1a30", 20: "f7e66514", 21: "c7815dd6", 22: "fea77bfd",
+	19: "988f1a30", 20: "f7e66514", 21: "c7815dd6", 22: "000d8beb",
 }
 
 func fixtureVersions() []int { return slices.Sorted(maps.Keys(storeCommits)) }
@@ -196,6 +196,9 @@ func (m manifest) compare(t *testing.T, admin, tenant *harness.Client) {
 		if before == nil && string(a.Body) != r.Body { // not JSON
 			t.Errorf("%s is %q, and was %q", r.Path, a.Body, r.Body)
 		}
+		if response, ok := before.(map[string]any); ok {
+			delete(response, "warnings") // they are advice for the moment, and not stored
+		}
 		for _, difference := range lost(before, harness.Decode(a.Body), r.Path, true) {
 			t.Errorf("changed or gone: %s", difference)
 		}
@@ -222,7 +225,7 @@ func compareJournals(t *testing.T, runID string, before, after []string) {
 func withoutVolatile(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
-		for _, name := range []string{"next_at", "skips", "head", "last_failure", "progress", "hook_url", "warnings"} {
+		for _, name := range []string{"next_at", "skips", "head", "last_failure", "progress", "hook_url"} {
 			delete(v, name)
 		}
 		for _, member := range v {
