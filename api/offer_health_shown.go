@@ -118,7 +118,8 @@ func (c *call) targetWarnings(routes ...*placement.Route) (found []string) {
 		for i := range route.Targets {
 			t := &route.Targets[i]
 			verdict := c.s.o.Placement.Verdict(c.ctx(), route, i)
-			if verdict.Code == run.VerdictAgentMissing && t.Local && c.planned.hasAgent(route.Match.AgentID) {
+			lacksOwnAgent := verdict.Code == run.VerdictAgentMissing && t.Local
+			if lacksOwnAgent && (c.planned.hasAgent(route.Match.AgentID) || c.plansMissingAgent(route)) {
 				continue
 			}
 

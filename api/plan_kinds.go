@@ -112,6 +112,13 @@ func (c *call) rulesetPlanner() *planner[sentRuleset, policy.Stored] {
 	}
 }
 
+// plansMissingAgent reports whether a planned route sends runs to a local agent that is nowhere. Unlike
+// a target's verdict, that is a mistake in the documents, so it fails "apply --strict".
+func (c *call) plansMissingAgent(route *placement.Route) bool {
+	local := slices.ContainsFunc(route.Targets, func(t placement.Target) bool { return t.Local })
+	return c.planned != nil && local && c.agentMissing(route.Match.AgentID)
+}
+
 func (c *call) routePlanner() *planner[placement.Definition, shownRoute] {
 	routes := c.s.o.Routes
 	return &planner[placement.Definition, shownRoute]{
@@ -122,6 +129,10 @@ func (c *call) routePlanner() *planner[placement.Definition, shownRoute] {
 			route, err := routes.Check(c.ctx(), c.actor(), d)
 			if err != nil {
 				return nil, nil, err
+			}
+
+			if c.plansMissingAgent(route) {
+				c.bodyWarnings = append(c.bodyWarnings, "Agent "+d.Match.AgentID+" not found; the local target can't take its runs.")
 			}
 
 			before, err = storedOrNil(c, d.ID, c.getRoute)

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +10,6 @@ import (
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/jsondiff"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -71,15 +71,18 @@ func NewDefinition(noun, file string, line int, record []byte) (*Definition, err
 }
 
 // dropUnknownField removes the field that a node has refused as unknown, and reports whether it has done so.
-// An earlier release stored such fields without reading them.
+// It does so only in a tool's config and a schedule's request, which an earlier release stored as they
+// were sent. Any other unknown field comes from a later release, and may have an effect there.
 func (d *Definition) dropUnknownField(refusal error) bool {
-	if refusal == nil || fault.Of(refusal).Details["unknown"] != true {
+	unknown, ok := errors.AsType[*unknownFieldError](refusal)
+	if !ok {
 		return false
 	}
 
 	o := d.object
-	path := strings.TrimPrefix(fieldOf(refusal), d.Noun+".")
-	if edit.Member[json.RawMessage](o.definition.encode(), path) == nil {
+	path := strings.TrimPrefix(unknown.field, d.Noun+".")
+	storedAsSent := strings.HasPrefix(path, "config.") || strings.HasPrefix(path, "run_request.")
+	if !storedAsSent || edit.Member[json.RawMessage](o.definition.encode(), path) == nil {
 		return false
 	}
 

@@ -175,6 +175,8 @@ func (s *session) planObject(ctx context.Context, o *object, first planned) (*st
 		return s.planObject(ctx, o, first)
 	case fault.Is(err, fault.NotFound) && fieldOf(err) != "": // a reference to something that is nowhere
 		return nil, cli.UsageError("%s", s.about(o, err))
+	case err != nil && fault.Of(err).Details["unknown"] == true:
+		return nil, &unknownFieldError{field: fieldOf(err), refusal: s.about(o, err)}
 	case err != nil:
 		return nil, s.about(o, err)
 	case len(answer.Ignored()) > 0:
@@ -203,6 +205,16 @@ func (s *session) planObject(ctx context.Context, o *object, first planned) (*st
 	}
 	return one, nil
 }
+
+// unknownFieldError is a node's refusal of a field that the node doesn't know.
+type unknownFieldError struct {
+	field   string
+	refusal error
+}
+
+func (e *unknownFieldError) Error() string { return e.refusal.Error() }
+
+func (e *unknownFieldError) Unwrap() error { return e.refusal }
 
 // about adds the object, its file and its line to a node's error.
 func (s *session) about(o *object, err error) error {

@@ -221,7 +221,7 @@ func (a *App) DescribeError(err error) string {
 	}
 	text := fmt.Sprintf("%s (%s)", Escape(strings.TrimSuffix(WithCommands(e.Message), ".")), e.Code)
 	if field, ok := e.Details["field"].(string); ok {
-		text += ", field " + field
+		text += ", field " + Escape(field)
 	}
 	if e.RetryAfter > 0 {
 		text += fmt.Sprintf(", retry in %v", e.RetryAfter)
