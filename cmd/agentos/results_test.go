@@ -110,7 +110,7 @@ func (d trial) warnings(t *testing.T) {
 			"config.headers.Authorization refers to a variable", "from_env", "!SHOP_TOKEN")
 	}
 	d.put(t, "tools", "tool.w", tool+"  signing_secret: pa$$WORD", "!warning")
-	d.put(t, "tools", "tool.w", tool+"  timeout: 5", "did you mean timeout_ms?")
+	d.run(t, 2, "tools put tool.w --file "+d.write(t, "w.yaml", tool+"  timeout: 5"), `did you mean "tool.config.timeout_ms"?`)
 	d.run(t, 2, "tools put tool.w --file "+d.write(t, "w.yaml", tool+"timeout_ms: 5"), "did you mean config.timeout_ms?")
 	for field, meant := range map[string]string{
 		"instuctions": "instructions", "tools": "tool_ids", "modelRef": "model_ref", "max_steps": "run_defaults.max_steps",

@@ -109,7 +109,7 @@ func formats() []format {
 		{"POST /mcp", rpc("tools/call", `{"name":"agt_x","arguments":{"text":"a"},"_meta":{"agentos/files":HOLE}}`), `[]`, nil},
 		{"POST /a2a/agt_x", a2a("m1", `HOLE`), `[{"text":"a"}]`, []string{`{"text":"a"}`}},
 		{"POST /a2a/agt_x", a2a("m2", `[{"data":HOLE}]`), `{}`, nil},
-		{runRoute, run(`"metadata":{"a":HOLE}`), `0`, nil},
+		{runRoute, run(`"context":{"metadata":{"a":HOLE}}`), `0`, nil},
 		{runRoute, `{"input":{"type":"messages","messages":HOLE}}`, "[" + runMessage + "]", []string{runMessage}},
 		{runRoute, run(`"run_options":{"dry_run":true},"output_schema":` + anySchema), `[1]`, nil},
 		{"PUT /v1/agents/agt_y", `{"agent":{"name":"Y","model_ref":"tier:fast","output_schema":` + manyProperties + `}}`, `{}`, nil},

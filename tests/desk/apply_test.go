@@ -189,7 +189,7 @@ func applyTwice(r *repository, crm *mcpserver.Server) {
 	r.Want(r.t, 200, "PUT", "/v1/agents/agt_desk", `{"agent":{"instructions":"Edited by hand.","run_retention_ms":null}}`)
 	r.write("desk/schedules/sch_morning.yaml", "schedule: {schedule_id: sch_morning, cron: '@daily', run_request: {agent_id: agt_desk, input: {text: x}}}")
 	r.run(0, "diff -f desk --set other", "~ config.signing_secret: (secret)", "~ config.oauth.client_secret: (secret)", "need to be approved twice",
-		"- Edited by hand.", "+ Help the customer.", "The paused schedule will be resumed.", "4 to update")
+		"- Edited by hand.", "+ Help the customer.", "The schedule stays paused.", "4 to update")
 	r.run(0, "diff -f desk --output json", `"secret": true`, "apply requires --set other")
 	r.run(5, "apply -f desk", "belongs to the set other")
 }
@@ -210,7 +210,7 @@ func applyBadInput(r *repository) {
 		"agent:\n  agent_id: a\n\n  temperature: 7":                                                            "z.yaml:4: agent a: temperature must be",
 		"tool:\n  tool_id: tool.a\n  kind: http\n  config:\n    signing_secret: '********'":                    "z.yaml:5: config.signing_secret is ********",
 		"tool:\n  tool_id: tool.a\n  kind: http\n  config: {headers: {K: {from_env: NO_SUCH}}}":                "z.yaml:4: config.headers.K: the environment variable NO_SUCH",
-		"tool:\n  tool_id: tool.a\n  kind: worker\n  config:\n    queue: q\n    timeout: 1":                    `z.yaml:6: unknown field "tool.config.timeout"`,
+		"tool:\n  tool_id: tool.a\n  kind: worker\n  config:\n    queue: q\n    timeout: 1":                    `z.yaml:6: tool tool.a: Unknown field "tool.config.timeout"`,
 		"route:\n  route_id: r\n  targets: [{local: true}]\n  redact: pol_none":                                "z.yaml:4: route r: Ruleset \"pol_none\" not found",
 		"schedule:\n  schedule_id: s\n  cron: '@daily'\n  run_request: {agent_id: agt_none, input: {text: x}}": "z.yaml:4: schedule s: There is no",
 		"agent: {agent_id: a}\ntool: {tool_id: tool.a}":                                                        "z.yaml:2: multiple objects in one document",

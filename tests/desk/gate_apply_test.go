@@ -77,7 +77,7 @@ func (g gate) config() {
 		g.run(0, "runs watch --output json "+g.ask("agt_a", "/call "+toolID+" {}").Str("run.run_id"), `"timeout_ms":25000`)
 	}
 	g.files(findTool("config: {limt: 3}"))
-	g.run(0, "diff -f all", "have no effect: limt")
+	g.run(2, "diff -f all", `did you mean "tool.config.limit"?`)
 }
 
 func (g gate) status() {

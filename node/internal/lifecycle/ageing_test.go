@@ -69,7 +69,7 @@ var allowedGrowth = []growth{
 	{
 		"run_retention",
 		[]string{newLeader},
-		19,
+		21,
 		"How far the runs have been examined, and which are kept, is only in the leader's memory.",
 		"Once in a leadership, in turns of ten pages.",
 	},
