@@ -256,7 +256,7 @@ func connectEdits() []editCase {
 		store: []string{
 			connect + " --oauth-issuer '' --allow-host ''", "agents put agt_edited --file $DIR/agent.yaml", "agents connect agt_edited",
 		},
-		show:  []string{"agents get agt_edited", "tools get tool.edited"},
+		show: []string{"agents get agt_edited", "tools get tool.edited"},
 		edits: []flagEdit{
 			{"--header-file $DIR/fresh.headers", "-X-Key X-Fresh", "-headers"},
 			{"--per-call 2", "per_call_usd=2", "-per_call_usd"},

@@ -89,7 +89,7 @@ func TestPeers_Peer(t *testing.T) {
 		"GET /v1/federation/peers/stk_d": `{"peer":` + peer("stk_d", "globex", `,"reachable":false,"agreement":{"usable":true,"contract":"1.2"}`) + `}`,
 		"GET /v1/federation/peers/stk_m": `{"peer":` + peer("stk_m", "globex", `,"free_slots":8,
 			"verdict":{"code":"incompatible","message":"It is too old."},"agreement":{"usable":false,"missing":[{"name":"runs_forward","reason":"It is too old."}]}`) + `}`,
-		"GET /v1/federation/peers":       peers(),
+		"GET /v1/federation/peers": peers(),
 	}))
 	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume globex") ||
 		!strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
