@@ -22,7 +22,7 @@ func (s *shop) wantEdits(t *testing.T, operation string, edits ...edit) {
 	t.Helper()
 	method, path, _ := strings.Cut(operation, " ")
 	for _, e := range edits {
-		if err := s.send(t, method, path, e.body); err != nil {
+		if err := s.send(t, method, path, "%s", e.body); err != nil {
 			t.Fatalf("%s %s: %v", operation, e.body, err)
 		}
 
@@ -139,7 +139,7 @@ func TestOmitted_Price(t *testing.T) {
 		has(offer(`"terms":{"repeatable":true}`), price+`,"subcontracts":false,"repeatable":true`, rise))
 	s.wantEdits(t, offers, has(string(s.last.Body[:strings.Index(string(s.last.Body), `,"customer":`)])+"}", price, rise))
 
-	err := s.send(t, "POST", "/v1/federation/offers", offer(`"terms":{"per_million_output_usd":20}`))
+	err := s.send(t, "POST", "/v1/federation/offers", "%s", offer(`"terms":{"per_million_output_usd":20}`))
 	for _, part := range []string{"per_run_usd", "per_million_input_usd", "cap_usd"} {
 		if !fault.Is(err, fault.InvalidRequest) || !strings.Contains(err.Error(), part) {
 			t.Errorf("got %v, want a refusal that names %s", err, part)
