@@ -46,7 +46,7 @@ func (p *SentPrice) changesAnnounced(stored *registry.Offer) bool {
 // command becomes conditional on the offer that was read.
 func (s *Seller) protectPrice(ctx context.Context, args *addArgs) error {
 	req := &args.Request
-	if req.Sent == nil || req.Terms == nil && req.Sent.Announced == nil {
+	if req.Sent == nil || (req.Terms == nil && req.Sent.Announced == nil) {
 		return nil
 	}
 
