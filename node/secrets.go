@@ -127,6 +127,9 @@ func (o *Options) keyCommands() (map[string]backend.KeyCommand, error) {
 		return nil, nil
 	}
 	text, err := textfile.Read(o.ModelKeyCommandsFile)
+	if err == nil {
+		err = textfile.Check(text)
+	}
 	if err != nil {
 		return nil, refuse("model-key-commands-file", "%v", err)
 	}

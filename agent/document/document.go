@@ -3,6 +3,7 @@ package document
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/document/internal/credential"
 	"github.com/nexixai/agentos/agent/document/internal/passage"
 	"github.com/nexixai/agentos/agent/document/internal/pdf"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // MaxFile is the size of the largest PDF, DOCX, XLSX or PPTX file, in bytes.
@@ -23,6 +25,12 @@ var ErrCredentials = credential.ErrFound
 
 // ErrNoPDFReader is the error for a PDF file on a machine without pdftotext.
 var ErrNoPDFReader = pdf.ErrNoReader
+
+// NeedsCharset reports whether an error is about a text that Options.Charset could make readable.
+func NeedsCharset(err error) bool {
+	_, isEncoding := errors.AsType[*textfile.EncodingError](err)
+	return isEncoding
+}
 
 // Passage is a part of a document, with the fields Title, Section and Text.
 type Passage = passage.Passage

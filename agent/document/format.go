@@ -2,6 +2,7 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,11 +179,17 @@ func hasControls(content []byte) bool {
 
 // unsupported returns an error that says what a binary file is, and what to save it as.
 func unsupported(extension string, content []byte) error {
+	unknown := errors.New("the file has an unknown binary format; save it as PDF, DOCX, XLSX, PPTX or plain text")
+	return cmp.Or(describeBinary(extension, content), unknown)
+}
+
+// describeBinary is unsupported for the known formats. It returns nil for others.
+func describeBinary(extension string, content []byte) error {
 	mediaType := http.DetectContentType(content)
 	for _, name := range []string{extension, mediaType, path.Dir(mediaType)} {
 		if description := describe(name); description != "" {
 			return errors.New("the file is " + description)
 		}
 	}
-	return errors.New("the file has an unknown binary format; save it as PDF, DOCX, XLSX, PPTX or plain text")
+	return nil
 }

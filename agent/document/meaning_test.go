@@ -215,12 +215,3 @@ func TestMeaning_longFontName(t *testing.T) {
 		t.Errorf("got %d unknown symbols, want %d", got, symbols)
 	}
 }
-
-func TestMeaning_ambiguousCharset(t *testing.T) {
-	for content, want := range map[string]int{"Die T\xfcr ist offen.": 1, "Die Tür ist offen.": 0} {
-		got, err := document.Split(t.Context(), "a.txt", []byte(content), document.Options{Charset: "windows-1251"})
-		if err != nil || len(got.Warnings) != want {
-			t.Errorf("%q: got %q and %v, want %d warnings", content, got.Warnings, err, want)
-		}
-	}
-}

@@ -1,8 +1,9 @@
 package document
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/document/internal/credential"
@@ -11,28 +12,34 @@ import (
 	"github.com/nexixai/agentos/agent/document/internal/markdown"
 	"github.com/nexixai/agentos/agent/document/internal/passage"
 	"github.com/nexixai/agentos/agent/document/internal/webpage"
-	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/internal/textfile"
 )
+
+var textExtensions = strings.Fields(".txt .log .csv .tsv .tab .md .markdown .mdx .html .htm .xhtml .xml .json .yaml .yml .eml")
 
 // readText decodes a text, and passes it to the reader of its format.
 func readText(s *passage.Splitter, extension string, content []byte, charset string) error {
 	head := content[:min(len(content), 4096)]
 	isHTML := webpage.Detect(extension, head)
-	declared := webpage.DeclaredCharset(head)
-	if isHTML && declared != "" && !strings.HasPrefix(strings.ToLower(declared), "utf") {
-		charset = declared
-	} else if charset != "" {
-		checkCharset(s, content, charset)
+	if isHTML || extension == ".xml" {
+		charset = cmp.Or(textfile.MarkupCharset(head), charset)
 	}
-	content, err := file.DecodeText(content, charset)
-	isGarbled := bytes.Contains(head, []byte{0}) && hasControls(content) // it was mistaken for UTF-16
+
+	charset = textfile.UnlessUTF8(content, charset)
+	content, err := textfile.DecodeAs(content, charset)
+	isGarbled := charset != "" && hasControls(content) // a legacy charset gives any bytes a meaning
 	isUnreadable := err != nil || isGarbled
+	isNamedAsText := err != nil && slices.Contains(textExtensions, extension)
+	if isNamedAsText && isBinary(head) {
+		return cmp.Or(describeBinary(extension, head), err)
+	}
 	if isUnreadable && isBinary(head) {
 		return unsupported(extension, head)
 	}
 	if err != nil {
 		return err
 	}
+
 	text := strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n", "\x1a", "", "\ufeff", "").Replace(string(content))
 	switch {
 	case strings.HasPrefix(text, `{\rtf`):
@@ -54,16 +61,4 @@ func readText(s *passage.Splitter, extension string, content []byte, charset str
 		s.Write(inline.WithoutDataURLs(text))
 	}
 	return nil
-}
-
-// checkCharset warns if a charset, which may be meant for other files, changes a text that is readable without it.
-func checkCharset(s *passage.Splitter, content []byte, charset string) {
-	usual, err := file.DecodeText(content, "")
-	if err != nil {
-		return
-	}
-
-	if named, err := file.DecodeText(content, charset); err == nil && !bytes.Equal(named, usual) {
-		s.Warn("the text is read as %s, but could also be Windows-1252; if so, save it as UTF-8", charset)
-	}
 }

@@ -1,72 +1,78 @@
 package file
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"mime"
 	"strings"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/htmlindex"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
-// western is what Excel and Notepad save in western Europe and America. The names ISO-8859-1 and
-// US-ASCII stand for it too (WHATWG Encoding, section 4.2).
-const western = "windows-1252"
-
-// legacyText returns the media type and the charset of a text that isn't in UTF-8 and has no byte
-// order mark. Both are "" for anything else. It refuses a text that declares no charset and doesn't
-// read as a western one: short texts give too little evidence for choosing among the others.
-func (i *inspector) legacyText(declared, name string) (mediaType, charset string, err error) {
-	head := string(i.head)
-	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
-		if strings.HasPrefix(head, mark) {
-			return "", "", nil
-		}
-	}
-	mediaType = typeOf(declared, name)
-	if mediaType == "application/vnd.ms-excel" { // what browsers on Windows declare for CSV
-		mediaType = typeOf("", name)
-	}
-	if !IsText(mediaType) || recognised(i.mediaType(declared, name)) {
-		return "", "", nil
-	}
-	charset = western
-	_, parameters, _ := mime.ParseMediaType(declared)
-	if parameters["charset"] != "" {
-		encoding, err := htmlindex.Get(parameters["charset"])
-		if err != nil {
-			return "", "", nil
-		}
-		charset, _ = htmlindex.Name(encoding)
-	}
-	isUTF8 := !i.binary && len(i.rest) == 0
-	switch {
-	case charset == "utf-8", charset == "replacement":
-		return "", "", nil
-	case charset == western && isUTF8: // libraries declare it by default, whatever they send
-		return "", "", nil
-	case i.controls && !strings.HasPrefix(charset, "utf-16"):
-		return "", "", nil
-	case parameters["charset"] == "" && !i.spelling.western():
-		return "", "", fault.New(fault.InvalidRequest,
-			"Failed to decode %.200q as UTF-8 or Windows-1252. Save the file as UTF-8, or set its charset in the media type, "+
-				"such as \"text/csv; charset=windows-1251\".",
-			cmp.Or(name, "the file")).With("reason", ReasonCharset)
-	}
-	return mediaType, charset, nil
-}
-
 // ReasonCharset is the reason of the error for a text whose charset has to be declared.
 const ReasonCharset = "charset"
 
+// declaredCharset returns the charset of a file's media type or, for HTML and XML, of its first bytes.
+func (i *inspector) declaredCharset(head []byte) (charset string, inMarkup bool) {
+	_, parameters, _ := mime.ParseMediaType(i.declared)
+	if parameters["charset"] != "" {
+		return parameters["charset"], false
+	}
+	if !IsMarkup(typeOf(i.declared, i.name)) {
+		return "", false
+	}
+	return textfile.MarkupCharset(head), true
+}
+
+// describe sets the media type and the charset of the bytes that were added. It refuses a text that
+// isn't UTF-8, has no byte order mark, and isn't valid in a declared charset.
+func (i *inspector) describe(f *File) error {
+	f.MediaType = i.mediaType()
+
+	textType := typeOf(i.declared, i.name)
+	if textType == "application/vnd.ms-excel" && IsText(typeOf("", i.name)) { // what browsers on Windows declare for CSV
+		textType = typeOf("", i.name)
+	}
+	if !IsText(textType) || recognised(f.MediaType) {
+		return nil
+	}
+
+	isUTF8 := i.isUTF8()
+	charset := textfile.Effective(i.charset, isUTF8)
+	isOverridden := strings.HasPrefix(string(i.head), "\ufeff") || i.isWide()
+	isOutdated := i.inMarkup && isUTF8 // an editor has converted the file
+	if isOverridden || isOutdated {
+		charset = ""
+	}
+
+	isValid := isUTF8
+	if charset != "" || i.isWide() {
+		isValid = i.converted.Finish()
+	}
+	isNamedAsBinary := i.name != "" && !IsText(typeOf("", i.name))
+
+	switch {
+	case isValid && charset != "":
+		f.MediaType = textType
+		f.Charset = charset
+		return nil
+	case isValid:
+		return nil
+	}
+
+	f.MediaType = anyBytes
+	if i.controls && isNamedAsBinary { // a client's default media type
+		return nil
+	}
+	return fault.New(fault.InvalidRequest,
+		"The encoding of %.200q is not %s. Save the file as UTF-8, or set its charset in the media type, "+
+			"such as \"text/csv; charset=windows-1252\".",
+		cmp.Or(i.name, "the file"), cmp.Or(charset, "UTF-8, or UTF-16 with a byte order mark")).With("reason", ReasonCharset)
+}
+
 // TextType returns the media type that declares a file as a text in a charset, or "" if that is unknown.
 func TextType(name, charset string) string {
-	if _, err := htmlindex.Get(charset); err != nil {
+	if textfile.Name(charset) == "" {
 		return ""
 	}
 	mediaType := typeOf("", name)
@@ -87,37 +93,7 @@ func hasControls(piece []byte) bool {
 }
 
 // text returns the content of a text file in UTF-8.
-func (f *File) text(content []byte) ([]byte, error) {
-	if f.Charset == "" {
-		return textfile.Decode(content), nil
-	}
-	encoding, err := htmlindex.Get(f.Charset)
-	if err != nil {
-		return nil, err
-	}
-	return encoding.NewDecoder().Bytes(content)
-}
-
-// ErrCharset is the error of DecodeText for a text whose charset has to be declared.
-var ErrCharset = errors.New("the text must be in UTF-8, UTF-16 or Windows-1252, or have a declared charset")
-
-// DecodeText returns a text in UTF-8, by the rules for uploaded files. charset may be empty, and
-// applies only to a text that isn't Unicode.
-func DecodeText(content []byte, charset string) (text []byte, err error) {
-	text = textfile.Decode(content)
-	valid, converted := utf8.Valid(text), len(text) != len(content)
-	switch {
-	case bytes.IndexByte(text, 0) >= 0, !valid && hasControls(text):
-		return nil, errors.New("not a plain text file: it contains NUL or other control characters")
-	case valid, converted:
-		return text, textfile.Check(text)
-	}
-	var words spelling
-	if words.add(text); charset == "" && !words.western() {
-		return nil, ErrCharset
-	}
-	return (&File{Charset: cmp.Or(charset, western)}).text(text)
-}
+func (f *File) text(content []byte) []byte { return textfile.Convert(content, f.Charset) }
 
 // ContentType returns the type with which the file's bytes are served; see Served.
 func (f *File) ContentType() string {

@@ -5,64 +5,38 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/htmlindex"
-
 	"github.com/nexixai/agentos/agent/file"
 )
 
 // TestCharset checks which uploads count as texts in a legacy charset, and what a model reads.
 func TestCharset(t *testing.T) {
 	for _, c := range []struct{ content, declared, name, want string }{
-		{"Gr\xf6\xdfe;12 \x80\r\n", "", "prices.csv", "text/csv windows-1252 Größe;12 €\r\n"},
-		{"gr\xfcn", "application/vnd.ms-excel", "prices.csv", "text/csv windows-1252 grün"},
+		{"Gr\xf6\xdfe;12 \x80\r\n", "text/csv; charset=cp1252", "prices.csv", "text/csv windows-1252 Größe;12 €\r\n"},
+		{"gr\xfcn", "application/vnd.ms-excel; charset=latin1", "prices.csv", "text/csv windows-1252 grün"},
+		{"<meta charset=cp1250>\xf1", "", "a.html", "text/html windows-1250 <meta charset=cp1250>ń"},
+		{"<meta charset=cp1250>ń", "", "a.html", ""},
+		{"gr\xfcn", "", "prices.csv", "refused"},
+		{"gr\xfcn", "application/vnd.ms-excel", "prices.csv", "refused"},
+		{"\ufeffgr\xfcn", "text/csv; charset=latin1", "prices.csv", "refused"},
+		{"a\x00\n\x00", "", "prices.csv", "refused"},
+		{"\xff\xfe\x00\x00a\x00\x00\x00", "", "prices.csv", "refused"},
+		{"\x93\xfa\x96", "text/csv; charset=Shift_JIS", "a.csv", "refused"},
+		{strings.Repeat("\x93\xfa", 40), "text/csv; charset=sjis", "a", "text/csv shift_jis " + strings.Repeat("日", 40)},
 		{"gr\xfcn", "text/plain; charset=ISO-8859-1", "notes", "text/plain windows-1252 grün"},
 		{"\xe4\xe0", "text/plain; charset=windows-1251", "notes", "text/plain windows-1251 да"},
 		{"\x93\xfa\x96\x7b", "text/csv; charset=Shift_JIS", "a", "text/csv shift_jis 日本"},
 		{"\xe5\x65\x2c\x67", "text/plain; charset=utf-16le", "a", "text/plain utf-16le 日本"},
 		{"grün", "text/plain; charset=ISO-8859-1", "notes", ""}, // UTF-8, whatever a library declares
 		{"\xef\xbb\xbfgrün", "text/plain; charset=koi8-r", "notes", ""},
-		{"gr\xfcn", "text/plain; charset=utf-8", "notes", ""},
-		{"gr\xfcn", "text/plain; charset=martian", "notes", ""},
+		{"gr\xfcn", "text/plain; charset=utf-8", "notes", "refused"},
+		{"gr\xfcn", "text/plain; charset=martian", "notes", "refused"},
 		{"gr\xfcn", "", "notes.bin", ""},
-		{"PK\x03\x04\xfc", "", "prices.csv", ""},
+		{"PK\x03\x04\xfc", "text/plain", "prices.zip", ""},
 		{"%PDF-\xfc", "", "notes.txt", ""},
 	} {
 		mediaType, charset, text := file.Text(c.content, c.declared, c.name)
 		if got := strings.TrimLeft(mediaType+" "+charset+" "+text, " "); got != c.want {
 			t.Errorf("%q, declared as %q and called %q, is %q, want %q", c.content, c.declared, c.name, got, c.want)
-		}
-	}
-}
-
-// An undeclared text is read correctly or refused, never garbled.
-func TestCharset_undeclared(t *testing.T) {
-	for charset, texts := range map[string][]string{
-		"windows-1252": {
-			"Größe;Maß;5 m³;20 °C;£3;½", "l’été à Noël, où ça ? «\u00a0déjà\u00a0»", "ação;informações;nº 1;está", "¿Qué año?",
-			"Müller;José;Søren;Åsa", "päivää;hääyö", "það;þýðing;á", "così è più", "„Tür“ – Acme™;5 µm;Ø 8",
-			"Revenue (£m)", "Temp°C", "N°Client", "Škoda;tšekki", "l’Œuvre;CŒUR", "L’HAŸ", "Tórshavn;Føroyar;røða",
-		},
-		"windows-1251": {"товар;цена", "да"}, "koi8-r": {"товар;цена"}, "ibm866": {"товар;цена"},
-		"shift_jis": {"商品;価格", "りんご"}, "euc-jp": {"商品;価格"}, "gbk": {"商品;价格"}, "big5": {"商品;價格"},
-		"euc-kr": {"상품;가격"}, "windows-1253": {"προϊόν;τιμή"}, "windows-1255": {"מוצר;מחיר"},
-		"windows-1256": {"منتج;سعر"}, "windows-874": {"สินค้า;ราคา"}, "windows-1254": {"ürün;fiyatı;ağırlık"},
-		"windows-1250": {"Łódź;jabłka", "město;množství", "vevő;ár;szám", "Dvořák;Plzeň", "Jiří"},
-		"macintosh":    {"Größe;grün", "Müller;Köln", "Köln", "über", "Bäcker", "Rémy", "Håkan"},
-	} {
-		encoding, _ := htmlindex.Get(charset)
-		for _, text := range texts {
-			text = "id;name\r\n1;" + text + "\r\n"
-			saved, err := encoding.NewEncoder().String(text)
-			want := "refused"
-			if charset == "windows-1252" {
-				want = text
-			}
-			if _, _, got := file.Text(saved, "", "a.csv"); err != nil || got != want {
-				t.Errorf("%q in %s: got %q, %v", text, charset, got, err)
-			}
-			if _, _, got := file.Text(saved, file.TextType("a.dat", charset), "a.dat"); got != text {
-				t.Errorf("%q, declared as %s: got %q", text, charset, got)
-			}
 		}
 	}
 }

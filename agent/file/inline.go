@@ -74,25 +74,25 @@ func (in Inline) FromBytes(content []byte) (model.File, error) {
 		return model.File{}, fault.New(fault.PayloadTooLarge, "The file must be at most %d bytes.", MaxBytes).
 			With("limit", MaxBytes).With("field", in.Field)
 	}
-	var look inspector
+
+	look := inspector{declared: in.MediaType, name: in.Name}
 	look.add(content)
-	f := File{Name: in.Name, MediaType: look.mediaType(in.MediaType, in.Name)}
-	if mediaType, charset, err := look.legacyText(in.MediaType, in.Name); err != nil {
+	f := File{Name: in.Name}
+	if err := look.describe(&f); err != nil {
 		return model.File{}, fault.Of(err).With("field", in.Field)
-	} else if charset != "" {
-		f.MediaType, f.Charset = mediaType, charset
 	}
+
 	if in.Image && !IsImage(f.MediaType) {
 		return model.File{}, fault.Invalid(in.Field, "%s has type %s; an image must be PNG, JPEG, GIF or WebP.",
 			in.Field, f.MediaType)
 	}
-	err := CheckReadable(in.Field, in.Field, f.MediaType)
-	if err == nil && IsText(f.MediaType) {
-		content, err = f.text(content)
-	}
-	if err != nil {
+	if err := CheckReadable(in.Field, in.Field, f.MediaType); err != nil {
 		return model.File{}, err
 	}
+	if IsText(f.MediaType) {
+		content = f.text(content)
+	}
+
 	inline := model.File{Name: inlineName(in.Name, f.MediaType), MediaType: f.MediaType}
 	inline.SetData(content)
 	return inline, nil

@@ -5,6 +5,8 @@ import (
 	"mime"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // The media types of files whose content isn't recognised.
@@ -25,27 +27,45 @@ var signatures = [...]struct{ prefix, mediaType string }{
 
 // inspector finds out what a file is from its bytes, which arrive in pieces.
 type inspector struct {
+	declared, name string // the media type and the name that the uploader gives
+
 	head     []byte // the first bytes
 	rest     []byte // the beginning of a character at the end of the last piece
 	binary   bool   // the bytes can't be a text in UTF-8
 	controls bool   // they can't be one in a legacy charset either
-	spelling spelling
+
+	charset   string // as it is declared
+	inMarkup  bool   // the content declares the charset
+	converted *textfile.Checker
 }
 
 // headBytes is how much of a file its format shows in.
 const headBytes = 16
 
+// add inspects the next piece. Only the first piece of HTML or XML can declare a charset.
 func (i *inspector) add(piece []byte) {
+	if i.converted == nil {
+		i.charset, i.inMarkup = i.declaredCharset(piece)
+		i.converted = textfile.NewChecker(i.charset)
+	}
 	if missing := headBytes - len(i.head); missing > 0 {
 		i.head = append(i.head, piece[:min(missing, len(piece))]...)
 	}
+
 	i.controls = i.controls || hasControls(piece)
 	if !i.binary {
 		i.checkUTF8(piece)
 	}
-	if i.binary && !i.controls {
-		i.spelling.add(piece)
+	if i.charset != "" || i.isWide() {
+		i.converted.Add(piece)
 	}
+}
+
+func (i *inspector) isUTF8() bool { return !i.binary && len(i.rest) == 0 }
+
+// isWide reports whether the file has the byte order mark of UTF-16.
+func (i *inspector) isWide() bool {
+	return bytes.HasPrefix(i.head, []byte("\xff\xfe")) || bytes.HasPrefix(i.head, []byte("\xfe\xff"))
 }
 
 func (i *inspector) checkUTF8(piece []byte) {
@@ -75,7 +95,7 @@ func (i *inspector) checkUTF8(piece []byte) {
 
 // mediaType returns the type of the bytes that were added. What they don't show is taken from the type that the uploader declares, and from
 // the file's name.
-func (i *inspector) mediaType(declared, name string) string {
+func (i *inspector) mediaType() string {
 	head := string(i.head)
 	for _, s := range signatures {
 		if strings.HasPrefix(head, s.prefix) {
@@ -85,9 +105,8 @@ func (i *inspector) mediaType(declared, name string) string {
 	if len(head) >= 12 && head[:4] == "RIFF" && head[8:12] == "WEBP" {
 		return "image/webp"
 	}
-	said := typeOf(declared, name)
-	wide := strings.HasPrefix(head, "\xff\xfe") || strings.HasPrefix(head, "\xfe\xff") // UTF-16, as Windows saves it
-	switch text := wide || !i.binary && len(i.rest) == 0; {
+	said := typeOf(i.declared, i.name)
+	switch text := i.isWide() || i.isUTF8(); {
 	case text && IsText(said):
 		return said
 	case text:
@@ -150,6 +169,11 @@ func IsText(mediaType string) bool {
 		return true
 	}
 	return strings.HasPrefix(mediaType, "text/") || strings.HasSuffix(mediaType, "+xml") || strings.HasSuffix(mediaType, "+json")
+}
+
+// IsMarkup reports whether a media type is HTML or XML, whose content can declare its charset.
+func IsMarkup(mediaType string) bool {
+	return mediaType == "text/html" || strings.HasSuffix(mediaType, "/xml") || strings.HasSuffix(mediaType, "+xml")
 }
 
 // IsPDF reports whether a media type is that of a PDF.

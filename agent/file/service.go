@@ -146,7 +146,7 @@ func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (
 }
 
 func (s *Service) writePieces(ctx context.Context, f *stored, u *Upload, known bool) (written bool, err error) {
-	var look inspector
+	look := inspector{declared: u.MediaType, name: f.Name}
 	hash := sha256.New()
 	piece := make([]byte, pieceBytes)
 	for n := 0; ; n++ {
@@ -175,11 +175,8 @@ func (s *Service) writePieces(ctx context.Context, f *stored, u *Upload, known b
 	if f.Bytes == 0 {
 		return written, fault.Invalid("body", "The file is empty.")
 	}
-	f.MediaType, f.SHA256 = look.mediaType(u.MediaType, f.Name), hex.EncodeToString(hash.Sum(nil))
-	mediaType, charset, err := look.legacyText(u.MediaType, f.Name)
-	if charset != "" {
-		f.MediaType, f.Charset = mediaType, charset
-	}
+	f.SHA256 = hex.EncodeToString(hash.Sum(nil))
+	err = look.describe(&f.File)
 	if f.Result { // nobody can declare its charset, so it is kept as bytes
 		return written, nil
 	}
@@ -308,7 +305,7 @@ func (s *Service) Load(ctx context.Context, tenantID, fileID string) ([]byte, er
 		}
 	}
 	if IsText(f.MediaType) {
-		return f.text(data)
+		return f.text(data), nil
 	}
 	return data, nil
 }

@@ -191,7 +191,7 @@ func evalAppend(tx storage.Tx, a appendArgs) (received int64, err error) {
 // returns them if the file is a text. It does nothing for an upload that isn't complete, and
 // returns fault.InvalidRequest for one that differs.
 func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (text []byte, err error) {
-	var look inspector
+	look := inspector{declared: f.MediaType, name: f.Name}
 	var u *upload
 	hash, complete := sha256.New(), false
 	var blob *bucket.Blob
@@ -221,7 +221,7 @@ func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (tex
 	if err != nil || !complete {
 		return nil, err
 	}
-	found := look.mediaType(f.MediaType, f.Name)
+	found := look.mediaType()
 	switch {
 	case hex.EncodeToString(hash.Sum(nil)) != f.SHA256:
 		return nil, fault.Invalid("forward.origin.files", "The content of %q does not match the declared sha256.", f.Name)

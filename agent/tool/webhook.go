@@ -17,9 +17,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/htmlindex"
-
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
@@ -31,6 +30,7 @@ import (
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // Headers of a webhook call. The signature is "v1=" followed by the hex-encoded HMAC-SHA256 of the timestamp, a dot and the body,
@@ -156,12 +156,8 @@ func ReadOutput(ctx context.Context, request *http.Request, response *http.Respo
 	if err != nil {
 		return nil, unreachable(ctx, host, err)
 	}
-	if !utf8.Valid(body) { // libraries declare Latin-1 by default, whatever they send
-		_, parameters, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
-		if encoding, err := htmlindex.Get(parameters["charset"]); err == nil {
-			body, _ = encoding.NewDecoder().Bytes(body) // invalid bytes are replaced
-		}
-	}
+	body, isText := decodeBody(body, response.Header.Get("Content-Type"))
+
 	status := response.StatusCode
 	said := func() *excerpt.Body {
 		return excerpt.New(request, []byte(mask.FromContext(ctx).Message(string(body))), secrets...)
@@ -185,12 +181,35 @@ func ReadOutput(ctx context.Context, request *http.Request, response *http.Respo
 			refusal = refusal.With(payload.DetailCause, payload.CauseInput)
 		}
 		return nil, refusal.With("status", status)
+	case !isText: // the call has had its effect, so it must not fail and be repeated
+		return payload.AppendString(nil, "The call succeeded, but its response can't be shown, because its encoding is unknown. "+
+			"The server must send UTF-8, or declare the right charset in Content-Type."), nil
 	case len(bytes.TrimSpace(body)) == 0:
 		return json.RawMessage("null"), nil
 	case rawjson.Valid(body):
 		return body, nil
 	}
 	return payload.AppendString(nil, string(body)), nil
+}
+
+// decodeBody converts a response's body to UTF-8, and reports whether the body is valid in its encoding.
+func decodeBody(body []byte, contentType string) (text []byte, isValid bool) {
+	mediaType, parameters, _ := mime.ParseMediaType(contentType)
+	charset := parameters["charset"]
+	if charset == "" && file.IsMarkup(mediaType) {
+		charset = textfile.MarkupCharset(body)
+	}
+
+	if len(body) == maxResponse { // the limit may have divided a character
+		for range utf8.UTFMax - 1 {
+			if !utf8.Valid(body) {
+				body = body[:len(body)-1]
+			}
+		}
+	}
+
+	text = textfile.Convert(body, textfile.UnlessUTF8(body, charset))
+	return text, utf8.Valid(text)
 }
 
 // rejectsInput reports whether a status is about a call's arguments. Other statuses are about what

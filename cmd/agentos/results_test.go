@@ -15,7 +15,7 @@ import (
 
 func (d trial) charsets(t *testing.T) {
 	add := "files create " + d.write(t, "ru.csv", "\xf2\xee\xe2\xe0\xf0;\xf6\xe5\xed\xe0\r\n")
-	d.run(t, 2, add, "as UTF-8 or Windows-1252", "--charset")
+	d.run(t, 2, add, "is not UTF-8", "--charset")
 	d.run(t, 0, "files list", "!ru.csv")
 	d.run(t, 2, add+" --charset martian", "must be a known encoding")
 	d.run(t, 0, add+" --charset koi8-r", "koi8-r")

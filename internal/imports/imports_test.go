@@ -38,7 +38,9 @@ var importers = []struct{ library, pkg, why string }{
 	{"github.com/hashicorp/yamux", "peer/tunnel", "its streams differ from TCP in timeouts and closing, which is corrected in one place"},
 	{"github.com/julienschmidt/httprouter", "api", "routes are registered in one place, with their limits, authentication and audit"},
 	{"github.com/minio/minio-go/v7", "backup", "its defaults don't suit every server, so that its options are chosen in one place"},
+	{"github.com/aws/aws-sdk-go-v2", "model/provider/bedrock", "only its signer and its decoder are used; its clients have their own retries and connections"},
 	{"github.com/xuri/excelize/v2", "agent/document/cellformat", "it reads files without bounds, so it gets only single values"},
+	{"golang.org/x/text/encoding", "internal/textfile", "bytes become text in one place, which guesses nothing"},
 	{"github.com/spf13/cobra", "cmd/agentos", "flags belong to the command line; packages take Options"},
 	{"go.uber.org/zap/zapcore", "internal/zaplog", "loggers are built in one place, which redacts secrets; packages take a *zap.Logger"},
 	{"github.com/modelcontextprotocol/go-sdk", "internal/mcp", "a server is a stranger, and its answers are limited and translated in one place"},
@@ -157,6 +159,7 @@ func TestImporters(t *testing.T) {
 				case within(f.dir, i.pkg):
 					used[i.library] = true
 				case f.test && i.library == "go.uber.org/zap/zapcore": // tests may inspect log output
+				case f.test && i.library == "golang.org/x/text/encoding": // tests write files in other encodings
 				default:
 					t.Errorf("%s imports %s, which only %s may: %s", f.path, imported, i.pkg, i.why)
 				}

@@ -20,8 +20,8 @@ type Document struct{ node *yaml.Node }
 
 // Documents returns the objects in a text: YAML documents, or JSON objects one after the other.
 func Documents(text []byte) ([]Document, error) {
-	text = textfile.Decode(text)
-	if err := textfile.Check(text); err != nil {
+	text, err := textfile.Decode(text)
+	if err != nil {
 		return nil, err
 	}
 	roots, err := jsonRoots(text)

@@ -27,8 +27,7 @@ const maxJSON = 16 << 20
 // Decode decodes a JSON or YAML object into v, which must be a pointer. The object may be wrapped in a member called noun. A name
 // that v doesn't have is an error, because in a text written by hand it is a typo.
 func Decode(text []byte, noun string, v any) error {
-	text = textfile.Decode(text)
-	err := textfile.Check(text)
+	text, err := textfile.Decode(text)
 	if err != nil {
 		return err
 	}

@@ -27,8 +27,6 @@ func saved(text string) map[string]string {
 		"UTF-8 with a mark":             "\ufeff" + text,
 		"UTF-16 with a mark":            utf16Of(binary.LittleEndian, "\ufeff"+text),
 		"UTF-16, high byte first":       utf16Of(binary.BigEndian, "\ufeff"+text),
-		"UTF-16 without a mark":         utf16Of(binary.LittleEndian, text),
-		"UTF-16 without, high first":    utf16Of(binary.BigEndian, text),
 		"line ends of Windows":          strings.ReplaceAll(text, "\n", "\r\n"),
 		"line ends of old Macs":         strings.ReplaceAll(text, "\n", "\r"),
 		"UTF-16 with Windows line ends": utf16Of(binary.LittleEndian, "\ufeff"+strings.ReplaceAll(text, "\n", "\r\n")),

@@ -143,7 +143,12 @@ func (v *verifier) endorsed(caDER []byte, fingerprints []string) bool {
 // decodeFile decodes a file as editors and shells save it. It refuses unknown and repeated members,
 // which a reader might take for verified.
 func decodeFile(raw []byte, v any) error {
-	unknown, err := strictjson.Inspect(textfile.Decode(raw), v, func(_, _ []byte) {})
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return err
+	}
+
+	unknown, err := strictjson.Inspect(text, v, func(_, _ []byte) {})
 	switch {
 	case err != nil:
 		f := fault.Of(err) // its message is about the body of a request

@@ -22,7 +22,12 @@ func (x *exportCheck) csv(statements []Standing) error {
 	if err != nil {
 		return err
 	}
-	r := newCSVReader(raw)
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return fmt.Errorf("the CSV file can't be read: %w", err)
+	}
+
+	r := newCSVReader(text)
 	want, _ := csv.NewReader(bytes.NewReader(CSV(statements))).ReadAll()
 	for i, record := range want {
 		got, err := nextRecord(r)
@@ -48,7 +53,7 @@ func (x *exportCheck) csv(statements []Standing) error {
 // newCSVReader returns a reader with the separator that comes first in the file.
 func newCSVReader(raw []byte) *csv.Reader {
 	// No cell has a line break, and the reader skips empty lines, so any line ends will do.
-	text := strings.ReplaceAll(string(textfile.Decode(raw)), "\r", "\n")
+	text := strings.ReplaceAll(string(raw), "\r", "\n")
 	separator := ','
 	if i := strings.IndexAny(text, ",;\t"); i >= 0 {
 		separator = rune(text[i])

@@ -113,8 +113,12 @@ func (x *exportCheck) statement(entry listed, by Party) (Standing, error) {
 	if err != nil {
 		return Standing{}, err
 	}
+	if raw, err = textfile.Decode(raw); err != nil {
+		return Standing{}, err
+	}
+
 	var text bytes.Buffer
-	if json.Compact(&text, textfile.Decode(raw)) != nil || hashOf(text.String()) != entry.Hash {
+	if json.Compact(&text, raw) != nil || hashOf(text.String()) != entry.Hash {
 		return Standing{}, errors.New("the file was changed: its hash does not match manifest.json")
 	}
 	s, err := DecodeStatement(text.String())

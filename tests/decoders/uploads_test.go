@@ -15,8 +15,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/agent/document/cellformat"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/tool/rest/openapi"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // A reader builds a tree, which costs some hundred bytes for each element, but refuses a document
@@ -107,7 +107,7 @@ func splitting(name string) func(*testing.T, []byte) {
 // uploadRows returns the decoders of uploaded files.
 func uploadRows(t *testing.T) []row {
 	const mail = "From: a@example.com\nTo: b@example.com\nSubject: a\nMIME-Version: 1.0\n"
-	decodeText := func(_ *testing.T, data []byte) { _, _ = file.DecodeText(data, "") }
+	decodeText := func(_ *testing.T, data []byte) { _, _ = textfile.DecodeAs(data, "windows-1252") }
 
 	return slices.Concat(officeRows(t), largestUploadRows(t), []row{
 		{name: "text file", perByte: 10, decode: decodeText, inputs: texts("«a »", "«\xe9a »", "\xff\xfe«a\x00»")},

@@ -57,7 +57,7 @@ var loadCases = map[string]func(r *repository){
 	"spreadsheets": func(r *repository) {
 		r.load("a.csv", "Ware,Preis\ngrün,\"1,50\"\n")
 		for _, saved := range []string{
-			"Ware;Preis\r\ngr\xfcn;1,50\r\n;\r\n", "\ufeffsep=|\rWare|Preis\rgrün|1,50",
+			"Ware;Preis\r\ngrün;1,50\r\n;\r\n", "\ufeffsep=|\rWare|Preis\rgrün|1,50",
 			"\xff\xfe" + strings.Join(strings.Split("Ware\tPreis\ngr\xfcn\t1,50", ""), "\x00") + "\x00",
 		} {
 			r.load("a.csv", saved, `"written": 0,`, `"unchanged": 1,`)

@@ -41,7 +41,7 @@ func TestDocuments(t *testing.T) {
 	if err := os.Symlink("../private.txt", filepath.Join(r.dir, "docs", "link.txt")); err != nil {
 		t.Fatal(err)
 	}
-	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: ", "skipped logo.png", "skipped cyrillic.txt: the text must be in UTF-8", "points outside the directory")...)
+	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: ", "skipped logo.png", "skipped cyrillic.txt: line 1 contains bytes that are not UTF-8", "points outside the directory")...)
 	if got := search("returns zebra secret"); strings.Count(got, `"source":`) != 3 || !strings.Contains(got, `"source":"b/faq.md","title":"Returns"`) {
 		t.Errorf("%s", got)
 	}

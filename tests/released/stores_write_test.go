@@ -114,9 +114,9 @@ type fixtureWriter struct {
 }
 
 // send sends a request that has to succeed.
-func (w *fixtureWriter) send(c *harness.Client, method, path string, body any) harness.Answer {
+func (w *fixtureWriter) send(c *harness.Client, method, path string, body any, header ...string) harness.Answer {
 	w.t.Helper()
-	a := c.Do(w.t, method, path, body)
+	a := c.Do(w.t, method, path, body, header...)
 	if a.Status/100 != 2 {
 		w.t.Fatalf("%s %s: %d %s", method, path, a.Status, a.Body)
 	}
@@ -255,7 +255,8 @@ func (w *fixtureWriter) version6() {
 	w.finish(bought.Str("run.run_id"))
 	peer.Stop(w.t)
 
-	file := w.send(w.tenant, "POST", "/v1/files?name=prices.csv", "Gr\xf6\xdfe;12\r\n").Str("file.file_id")
+	file := w.send(w.tenant, "POST", "/v1/files?name=prices.csv", "Gr\xf6\xdfe;12\r\n",
+		"Content-Type", "text/csv; charset=windows-1252").Str("file.file_id")
 	w.expect(w.tenant, "/v1/federation/offers", "/v1/federation/routes", "/v1/tools/tool.bought", "/v1/files/"+file)
 }
 

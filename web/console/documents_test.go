@@ -24,3 +24,21 @@ func TestUpload_WithoutPDFReader(t *testing.T) {
 		t.Errorf("got %d and %s, want 400 and %q", status, page, want)
 	}
 }
+
+func TestDocuments_Encoding(t *testing.T) {
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/whoami":    `{"scopes":["memory:write","tools:write"]}`,
+		"GET /v1/memory/kb": `{"memories":[],"next_cursor":null}`,
+	}))
+
+	page := b.page(base + "/documents/new")
+	if want := `<option value="windows-1250"`; !strings.Contains(page, want) {
+		t.Errorf("got %s, want %s", page, want)
+	}
+
+	fields := map[string]string{"token": token(t, page), "text": "{}", "namespace": "kb"}
+	status, page := b.send(base+"/documents/new", fields, "cities.csv", "Gda\xf1sk")
+	if want := "or choose its encoding"; status != 400 || !strings.Contains(page, want) {
+		t.Errorf("got %d and %s, want 400 and %q", status, page, want)
+	}
+}

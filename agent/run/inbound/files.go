@@ -188,7 +188,7 @@ func (s *Service) inspectEach(ctx context.Context, a *Arrival) error {
 		if len(text) == 0 {
 			continue
 		}
-		_, _, err = rules.Texts([]string{string(textfile.Decode(text))}, "files")
+		_, _, err = rules.Texts([]string{string(textfile.Convert(text, ""))}, "files")
 		if fault.Is(err, fault.PolicyBlocked) { // which rule it was is this side's own matter
 			return fault.New(fault.PolicyBlocked, "The policy of %s blocks the content of file %q.", s.org, f.Name).Because(err)
 		}

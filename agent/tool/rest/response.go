@@ -100,10 +100,7 @@ func binaryType(response *http.Response) string {
 	looksLikeText := isText(head, declaredText || charset != "")
 
 	switch {
-	case strings.HasPrefix(charset, "utf-16"):
-		return ""
-	case hasByteOrderMark && declaredText, hasByteOrderMark && isLatinUTF16(head):
-		response.Header.Set("Content-Type", detected) // so that it is decoded
+	case strings.HasPrefix(charset, "utf-16"), hasByteOrderMark && declaredText, hasByteOrderMark && isLatinUTF16(head):
 		return ""
 	case looksLikeText && !hasSignature:
 		return ""

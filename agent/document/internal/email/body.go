@@ -15,13 +15,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/htmlindex"
 
 	"github.com/nexixai/agentos/agent/document/internal/credential"
 	"github.com/nexixai/agentos/agent/document/internal/webpage"
-	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // The media types of the parts that are read.
@@ -35,6 +32,9 @@ var (
 	errEncrypted = errors.New("the message is encrypted or wrapped in a signature; save its text without S/MIME or PGP")
 	// ErrDamaged is the error for a message whose parts can't be decoded.
 	ErrDamaged = errors.New("the message is damaged: a part is incomplete or wrongly encoded")
+
+	// sevenBitCharset matches the unsupported charsets whose bytes would pass for ASCII.
+	sevenBitCharset = regexp.MustCompile(`(?i)utf-7$|iso-?2022-?(kr|cn)|^hz-gb`)
 
 	mimeParameter = regexp.MustCompile(`;\s*([\w-]+)\s*=\s*(?:"([^"]*)"|([^;\s]+))`)
 )
@@ -93,7 +93,7 @@ func (r messageReader) bodies(header mail.Header, content io.Reader, depth int) 
 }
 
 func (r messageReader) textBody(mediaType string, parameters map[string]string, content []byte) ([]bodyPart, error) {
-	charset := cmp.Or(parameters["charset"], webpage.DeclaredCharset(content))
+	charset := cmp.Or(parameters["charset"], textfile.UnlessUTF8(content, textfile.MarkupCharset(content)))
 	text, err := r.decodeText(content, charset)
 	switch trimmed := strings.TrimSpace(text); {
 	case err != nil, trimmed == "":
@@ -171,24 +171,20 @@ func decodeTransfer(content io.Reader, encoding string) ([]byte, error) {
 	return encoded, nil
 }
 
-// decodeText converts a text to UTF-8. Programs often declare ASCII, Latin-1 or UTF-8 wrongly, so
-// the content decides among those.
+// decodeText converts a text to UTF-8. ASCII, which is MIME's default, and UTF-8 leave other bytes to
+// the user's charset.
 func (r messageReader) decodeText(content []byte, charset string) (string, error) {
-	encoding, err := htmlindex.Get(charset)
-	name := ""
-	if err == nil {
-		name, _ = htmlindex.Name(encoding)
+	if sevenBitCharset.MatchString(charset) {
+		return "", fmt.Errorf("the message's charset %.40q is not supported; save the message in UTF-8", charset)
 	}
 
-	switch {
-	case name == "replacement", strings.HasSuffix(strings.ToLower(charset), "utf-7"): // these look like ASCII
-		return "", fmt.Errorf("the message's charset %.40q is not supported; save the message in UTF-8", charset)
-	case name == "", name == "utf-8", name == "windows-1252" && utf8.Valid(content):
-		content, err = file.DecodeText(content, r.charset)
-	default:
-		content, err = encoding.NewDecoder().Bytes(content)
+	name := textfile.Name(charset)
+	if name == "" || name == "utf-8" || strings.HasSuffix(strings.ToLower(charset), "ascii") {
+		charset = textfile.UnlessUTF8(content, r.charset)
 	}
-	return string(content), err
+
+	text, err := textfile.DecodeAs(content, charset)
+	return string(text), err
 }
 
 // unflow joins the lines that the sender's program has wrapped (RFC 3676), which can be within a number.

@@ -17,7 +17,6 @@ import (
 	"github.com/nexixai/agentos/agent/document/internal/inline"
 	"github.com/nexixai/agentos/agent/document/internal/passage"
 	"github.com/nexixai/agentos/agent/document/internal/webpage"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
@@ -52,7 +51,7 @@ func Detect(extension string, content []byte) bool {
 // normalize undoes what an editor may have done to a message: UTF-16, a byte order mark, empty lines
 // at the start, and other line ends.
 func normalize(content []byte) string {
-	content = bytes.TrimLeft(textfile.Decode(content), "\ufeff\r\n ")
+	content = bytes.TrimLeft(textfile.Convert(content, ""), "\ufeff\r\n ")
 	return strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(string(content))
 }
 
@@ -97,7 +96,9 @@ func Read(s *passage.Splitter, content []byte, charset string) error {
 		message, content = cutMessage(content)
 
 		err := r.message(quotedFrom.ReplaceAll(message, []byte("\n$1")), 0)
-		if errors.Is(err, credential.ErrFound) || errors.Is(err, file.ErrCharset) {
+		invalid, isEncoding := errors.AsType[*textfile.EncodingError](err)
+		needsCharset := isEncoding && invalid.Charset == "" && !invalid.HasNUL
+		if errors.Is(err, credential.ErrFound) || needsCharset {
 			return err
 		}
 		if err != nil {

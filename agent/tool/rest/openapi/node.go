@@ -148,7 +148,7 @@ func (l *loader) parse(file string, text []byte) (*node, error) {
 		return nil, fmt.Errorf("the document must be at most %d MiB", MaxSize>>20)
 	}
 
-	decoded := textfile.Decode(text)
+	decoded := textfile.Convert(text, "")                                                       // Documents reports a wrong encoding
 	separators := []string{",", "[", "{", "- ", "? ", "\n", "\r", "\u0085", "\u2028", "\u2029"} // YAML 1.1 has five line breaks
 	for _, separator := range separators {                                                      // before the parser allocates the values
 		l.values += bytes.Count(decoded, []byte(separator))

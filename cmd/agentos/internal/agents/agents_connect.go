@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // maxBlocking is the time-out of a connected agent's runs. While the agent blocks, a run holds its slot
@@ -111,7 +111,7 @@ func (o *connectFlags) read(agentID string) error {
 	}
 
 	if o.keyFile != "" {
-		key, err := os.ReadFile(o.keyFile)
+		key, err := textfile.Read(o.keyFile)
 		if err != nil {
 			return cli.UsageError("--card-key: %w", err)
 		}

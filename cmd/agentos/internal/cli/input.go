@@ -3,11 +3,13 @@ package cli
 import (
 	"fmt"
 	"io"
+	"math"
 	"net/textproto"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -18,15 +20,19 @@ import (
 
 // ReadFile reads a text file, or standard input for "-", and returns it in UTF-8.
 func (a *App) ReadFile(name string) ([]byte, error) {
-	if name == "-" {
-		raw, err := io.ReadAll(a.In)
-		if err != nil {
-			return nil, fmt.Errorf("failed to read standard input: %w", err)
-		}
-		return textfile.Decode(raw), nil
+	raw, err := a.ReadAtMost(name, math.MaxInt64)
+	if err != nil {
+		return nil, err
 	}
-	raw, err := os.ReadFile(name)
-	return textfile.Decode(raw), err
+	return decodeText(name, raw)
+}
+
+func decodeText(name string, raw []byte) ([]byte, error) {
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return nil, UsageError("%s: %w", SourceName(name), err)
+	}
+	return text, nil
 }
 
 // maxText is more than a node accepts in any body, in bytes.
@@ -35,10 +41,13 @@ const maxText = 64 << 20
 // ReadRequestFile is ReadFile for input that has to fit in a request: a device without an end must not fill the memory first.
 func (a *App) ReadRequestFile(name string) ([]byte, error) {
 	raw, err := a.ReadAtMost(name, maxText+1)
+	if err != nil {
+		return nil, err
+	}
 	if len(raw) > maxText {
 		return nil, UsageError("%s exceeds the limit of %d MiB", SourceName(name), maxText>>20)
 	}
-	return textfile.Decode(raw), err
+	return decodeText(name, raw)
 }
 
 // ReadAtMost reads up to n bytes of a file as they are, or of standard input for "-".
@@ -61,17 +70,14 @@ func (a *App) ReadAtMost(name string, n int64) ([]byte, error) {
 
 // ReadText returns the value of a flag, or standard input for "-".
 func (a *App) ReadText(value string) (string, error) {
-	raw, what, err := []byte(value), "the text", error(nil)
 	if value == "-" {
-		what = "standard input"
-		raw, err = a.ReadRequestFile("-")
+		text, err := a.ReadRequestFile("-")
+		return string(text), err
 	}
-	if err == nil {
-		if wrong := textfile.Check(raw); wrong != nil {
-			a.Say("warning: %s: %v; invalid bytes are replaced with U+FFFD", what, wrong)
-		}
+	if !utf8.ValidString(value) {
+		return "", UsageError("the text is not UTF-8; set the terminal's encoding to UTF-8")
 	}
-	return string(raw), err
+	return value, nil
 }
 
 // ReadTextFlag returns the text that --text gives, which a command can't do without.
@@ -170,5 +176,10 @@ func ReadSecret(name string) (string, error) {
 		return "", UsageError("%w", err)
 	}
 	raw, err := source.Read()
-	return strings.TrimSpace(string(raw)), err
+	if err != nil {
+		return "", err
+	}
+
+	text, err := decodeText(source.String(), raw)
+	return strings.TrimSpace(string(text)), err
 }

@@ -68,7 +68,7 @@ func keepBasePort(envFile string, port int) error {
 	if err != nil {
 		return err
 	}
-	text = textfile.Decode(text)
+	text = textfile.Convert(text, "")
 	kept := text
 	if before, after, ok := bytes.Cut(text, []byte(portNote)); ok {
 		_, after, _ = bytes.Cut(after, []byte("\n"))

@@ -47,7 +47,7 @@ Each directory in a namespace needs its own --metadata: a load that would replac
 		},
 	}
 	cmd.Flags().StringArrayVar(&metadata, "metadata", nil, "`NAME=VALUE` for all passages, which searches can filter by; may be repeated")
-	cmd.Flags().StringVar(&l.charset, "charset", "", "encoding of the text files that aren't Unicode, such as windows-1251 or shift_jis")
+	cmd.Flags().StringVar(&l.charset, "charset", "", "encoding of the text files that aren't Unicode, such as windows-1252 or shift_jis")
 	cmd.Flags().BoolVar(&l.Prune, "prune", false, "delete the passages of files that are gone, if they were loaded with the same metadata")
 	return cmd
 }
@@ -104,7 +104,7 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 		return cli.UsageError("%s must be an existing directory", cli.Escape(dir))
 	}
 	if l.charset != "" && file.TextType("", l.charset) == "" {
-		return cli.UsageError("invalid --charset %q: must be an encoding such as windows-1251 or shift_jis", l.charset)
+		return cli.UsageError("invalid --charset %q: must be an encoding such as windows-1252 or shift_jis", l.charset)
 	}
 	documents, skipped, err := l.readDirectory(ctx, a, dir)
 	if ctx.Err() != nil {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/agent/document/cellformat"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
@@ -76,8 +75,8 @@ func (l *load) readDirectory(
 		default:
 			d.Document, err = document.Split(ctx, d.Source, content, options)
 		}
-		if errors.Is(err, file.ErrCharset) {
-			err = fmt.Errorf("%w; add --charset, such as --charset windows-1251", err)
+		if document.NeedsCharset(err) {
+			err = fmt.Errorf("%w, or add --charset: usually --charset windows-1252 in western Europe and America", err)
 		}
 		if err != nil {
 			skipped = append(skipped, docload.SkippedFile{

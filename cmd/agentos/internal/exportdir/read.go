@@ -135,10 +135,12 @@ func splitLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
 
 func (r Record) check() error {
 	switch {
-	case r.JSON[0] != '{' || !json.Valid(r.JSON):
-		return r.Errorf("the line is truncated or damaged; it must be one complete JSON object")
+	case bytes.IndexByte(r.JSON, 0) >= 0:
+		return r.Errorf("the line contains NUL, so the file is damaged, or has an encoding such as UTF-32; save it as UTF-8")
 	case !utf8.Valid(r.JSON):
 		return r.Errorf("the line contains bytes that are not UTF-8; save the file as UTF-8")
+	case r.JSON[0] != '{' || !json.Valid(r.JSON):
+		return r.Errorf("the line is truncated or damaged; it must be one complete JSON object")
 	case rawjson.Deeper(r.JSON, maxDepth):
 		return r.Errorf("the record must be nested at most %d levels deep", maxDepth)
 	}

@@ -78,7 +78,10 @@ func checkNames(names []string) error {
 func (s *session) readNamed(value string) ([]byte, error) {
 	if name := s.m.NameOf(value); name != "" {
 		if text, err := s.m.Read(name); !errors.Is(err, machine.ErrIrregular) {
-			return textfile.Decode(text), err
+			if err != nil {
+				return nil, err
+			}
+			return textfile.Text(name, text)
 		}
 	}
 	return s.m.ReadAsNode(strings.TrimPrefix(value, "file:"))

@@ -76,7 +76,9 @@ func (m *Machine) PutSettings(wanted Settings) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	text = bytes.ReplaceAll(textfile.Decode(text), []byte("\r\n"), []byte("\n"))
+	if text, err = textfile.Text(m.Config, text); err != nil {
+		return err
+	}
 
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {

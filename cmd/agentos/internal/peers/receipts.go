@@ -171,7 +171,7 @@ func verifyReceipt(a *cli.App, name string, expect receipt.Expect) error {
 	}
 	r, err := receipt.DecodeReceipt(raw)
 	if err != nil {
-		if strings.EqualFold(filepath.Ext(name), ".csv") || bytes.Contains(textfile.Decode(raw), []byte("BilledCost")) {
+		if strings.EqualFold(filepath.Ext(name), ".csv") || bytes.Contains(textfile.Convert(raw, ""), []byte("BilledCost")) {
 			err = errors.New("can't verify a CSV file because it is not signed; specify the statement's export directory instead")
 		}
 		hint := "specify a file from 'agentos receipts get --out', or a directory from 'agentos peerings statement --export'"

@@ -34,7 +34,11 @@ func NewCA(organization string) ([]byte, error) {
 
 // ParseCA parses a CA's certificate and key. file names them in errors.
 func ParseCA(file string, text []byte) (*CA, error) {
-	text = textfile.Decode(text)
+	text, err := textfile.Text(file, text)
+	if err != nil {
+		return nil, err
+	}
+
 	pair, err := tls.X509KeyPair(text, text)
 	if err != nil {
 		return nil, fmt.Errorf("%s must contain a CA's certificate and its key: %w", file, err)

@@ -25,7 +25,12 @@ func Secret(ctx context.Context, stdin io.Reader, out io.Writer, label string, l
 	terminal, isFile := stdin.(*os.File)
 	if !isFile || !isatty.IsTerminal(terminal.Fd()) {
 		text, err := io.ReadAll(in)
-		return string(textfile.Decode(text)), err
+		if err != nil {
+			return "", err
+		}
+
+		text, err = textfile.Decode(text)
+		return string(text), err
 	}
 
 	restore, err := hideInput(int(terminal.Fd()))

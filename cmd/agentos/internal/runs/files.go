@@ -1,12 +1,10 @@
 package runs
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 func filesCommand(a *cli.App) *cobra.Command {
@@ -123,7 +122,7 @@ type upload struct {
 }
 
 func charsetFlag(cmd *cobra.Command, charset *string) {
-	cmd.Flags().StringVar(charset, "charset", "", "encoding of a text file that isn't UTF-8, such as windows-1251 or shift_jis")
+	cmd.Flags().StringVar(charset, "charset", "", "encoding of a text file that isn't UTF-8, such as windows-1252 or shift_jis")
 }
 
 // send uploads the file. A text in UTF-8 stays so, because one --charset applies to all files of a run.
@@ -131,13 +130,13 @@ func (u upload) send(ctx context.Context, c *cli.Conn) (*client.File, error) {
 	mediaType := file.TextType(u.name, u.charset)
 	switch {
 	case u.charset != "" && mediaType == "":
-		return nil, cli.UsageError("invalid --charset %q: must be a known encoding, such as windows-1251 or shift_jis", u.charset)
-	case utf8.Valid(u.content) && !bytes.ContainsAny(u.content, "\x00\x1b"): // UTF-16 and ISO-2022 have these
+		return nil, cli.UsageError("invalid --charset %q: must be a known encoding, such as windows-1252 or shift_jis", u.charset)
+	case textfile.UnlessUTF8(u.content, u.charset) == "":
 		mediaType = ""
 	}
 	f, err := c.CreateFileAs(ctx, u.name, mediaType, u.content)
 	if err != nil && fault.Of(err).Details["reason"] == file.ReasonCharset {
-		err = cli.WithHint(err, "specify the file's encoding with --charset, such as windows-1250, windows-1251, shift_jis or gbk")
+		err = cli.WithHint(err, "specify the file's encoding with --charset: usually --charset windows-1252 in western Europe and America")
 	}
 	return f, err
 }

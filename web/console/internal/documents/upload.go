@@ -37,6 +37,31 @@ func filesHint() string {
 	return "PDF, " + formats
 }
 
+// encodings are the choices for files that aren't Unicode.
+var encodings = []form.Option{
+	{Value: "", Label: "Unicode (UTF-8 or UTF-16)"},
+	{Value: "windows-1252", Label: "Western (Windows-1252, ISO 8859-1)"},
+	{Value: "iso-8859-15", Label: "Western (ISO 8859-15)"},
+	{Value: "macintosh", Label: "Western (Mac Roman)"},
+	{Value: "windows-1250", Label: "Central European (Windows-1250)"},
+	{Value: "iso-8859-2", Label: "Central European (ISO 8859-2)"},
+	{Value: "windows-1257", Label: "Baltic (Windows-1257)"},
+	{Value: "windows-1251", Label: "Cyrillic (Windows-1251)"},
+	{Value: "koi8-r", Label: "Cyrillic (KOI8-R)"},
+	{Value: "windows-1253", Label: "Greek (Windows-1253)"},
+	{Value: "windows-1254", Label: "Turkish (Windows-1254)"},
+	{Value: "windows-1255", Label: "Hebrew (Windows-1255)"},
+	{Value: "windows-1256", Label: "Arabic (Windows-1256)"},
+	{Value: "windows-874", Label: "Thai (Windows-874)"},
+	{Value: "windows-1258", Label: "Vietnamese (Windows-1258)"},
+	{Value: "gb18030", Label: "Chinese, simplified (GB18030, GBK)"},
+	{Value: "big5", Label: "Chinese, traditional (Big5)"},
+	{Value: "shift_jis", Label: "Japanese (Shift JIS)"},
+	{Value: "euc-jp", Label: "Japanese (EUC-JP)"},
+	{Value: "euc-kr", Label: "Korean (EUC-KR)"},
+	{Value: "utf-16le", Label: "UTF-16 without a byte order mark"},
+}
+
 type settings struct {
 	Namespace string `json:"namespace"`
 	Charset   string `json:"charset"`
@@ -62,14 +87,14 @@ func upload(q *ui.Request, converters *ui.Converters) error {
 				Hint: "A namespace is a named collection of documents that are searched together.",
 			},
 			{
-				Name: "charset", Label: "Character encoding of non-Unicode text files",
-				Placeholder: "for example, windows-1251", Advanced: true,
+				Name: "charset", Label: "Encoding", Kind: form.Select, Options: encodings,
+				Hint: "Applies to text files and tables that aren’t Unicode, such as CSV files from Excel.",
 			},
 		},
 	}
 	return ui.Form(q, p, blank, func(s settings) error {
 		if s.Charset != "" && file.TextType("", s.Charset) == "" {
-			return fault.Invalid("charset", "The encoding must be a known character encoding, such as windows-1251 or shift_jis.")
+			return fault.Invalid("charset", "The encoding must be a known character encoding, such as windows-1252 or shift_jis.")
 		}
 		_, err := q.API.Memories(s.Namespace).Page(q.Context(), "", 1)
 		var files []docload.File
@@ -93,8 +118,8 @@ func convert(ctx context.Context, uploads []ui.Upload, o document.Options) (file
 		f := docload.File{Source: norm.NFC.String(strings.ToValidUTF8(u.Name, "\ufffd"))}
 		f.Document, err = document.Split(ctx, f.Source, u.Content, o)
 		switch total += len(f.Passages); {
-		case errors.Is(err, file.ErrCharset):
-			return nil, fault.Invalid("charset", "%s: %v. You must name its encoding.", f.Source, err)
+		case document.NeedsCharset(err):
+			return nil, fault.Invalid("charset", "%s: %v, or choose its encoding. Nothing was uploaded.", f.Source, err)
 		case errors.Is(err, document.ErrNoPDFReader):
 			return nil, fault.Invalid("file", "%s: %s Nothing was uploaded.", f.Source, withoutPDF)
 		case err != nil:
