@@ -25,6 +25,23 @@ func TestMeaning_docx(t *testing.T) {
 		{"divided runs", wordRun("", "10") + wordRun(up, "1") + wordRun(up, "2") + wordRun("<dstrike/>", "3"), "10^12~~3~~"},
 		{"position", wordRun(`<position val="1"/>`, "10") + wordRun(`<position val="6"/>`, "6"), "10^6"},
 		{
+			"drop cap",
+			`<p><pPr><framePr dropCap="drop" lines="3"/></pPr>` + wordRun(`<position val="-11"/>`, "R") + "</p>" +
+				"<p>" + wordRun("", "eturns are free.") + "</p><p>" + wordRun("", "Ask us.") + "</p>",
+			"Returns are free.\nAsk us.",
+		},
+		{
+			"drop cap in the margin, by a style",
+			`<style styleId="d"><pPr><framePr dropCap="margin"/></pPr></style>` +
+				`<p><pPr><pStyle val="d"/></pPr>` + wordRun(`<position val="-11"/>`, "A ") + "</p><p>" + wordRun("", "lamp") + "</p>",
+			"A lamp",
+		},
+		{
+			"frame without a drop cap",
+			`<p><pPr><framePr dropCap="none"/></pPr>` + wordRun("", "Note") + "</p><p>" + wordRun("", "Text") + "</p>",
+			"Note\nText",
+		},
+		{
 			"styles",
 			`<style styleId="a"><basedOn val="b"/></style><style styleId="b"><basedOn val="a"/><rPr><strike/></rPr></style>` +
 				`<p><pPr><pStyle val="a"/></pPr>` + wordRun("", "30") + wordRun(`<strike val="0"/>`, "60") + "</p>",

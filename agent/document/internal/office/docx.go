@@ -44,6 +44,7 @@ type wordReader struct {
 	notes     map[string]string      // by the name and ID of their reference
 	numbering wordNumbering
 	field     formField
+	dropCap   *html.Node // a paragraph with only an initial, which the next paragraph continues
 }
 
 // wordScope is what applies within an open element.
@@ -181,7 +182,7 @@ func (w *wordReader) start(e xml.StartElement, outer wordScope) wordScope {
 
 	switch scope.name {
 	case "p":
-		scope.node = w.add(outer.node, html.ElementNode, "p")
+		scope.node = w.startParagraph(outer.node)
 		scope.paragraph = new(wordParagraph)
 		scope.format = &scope.paragraph.format
 	case "r", "fld", "ctrlPr", "sdtPr", "sdtEndPr":
@@ -252,6 +253,16 @@ func (w *wordReader) end(scope wordScope) {
 	}
 }
 
+// startParagraph returns the node for a paragraph's content, which its drop cap has begun if it has one.
+func (w *wordReader) startParagraph(parent *html.Node) *html.Node {
+	dropCap := w.dropCap
+	w.dropCap = nil
+	if dropCap != nil && dropCap == parent.LastChild {
+		return dropCap
+	}
+	return w.add(parent, html.ElementNode, "p")
+}
+
 // endParagraph gives a paragraph its tag and its number, and puts its text boxes after it.
 func (w *wordReader) endParagraph(p *wordParagraph, n *html.Node) {
 	for _, box := range p.textBoxes {
@@ -259,6 +270,11 @@ func (w *wordReader) endParagraph(p *wordParagraph, n *html.Node) {
 	}
 
 	format := w.withStyles(p.format)
+	if format.isDropCap() {
+		w.dropCap = n
+		return
+	}
+
 	isEmpty := n.FirstChild == nil
 	if isEmpty && isOn(cmp.Or(p.mark.hidden, format.hidden)) { // a deleted or hidden paragraph isn't counted
 		return

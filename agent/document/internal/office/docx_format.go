@@ -25,6 +25,7 @@ type wordFormat struct {
 	hidden, strike, doubleStrike string
 	script, position             string
 	font, symbolFont             string
+	dropCap                      string // of a paragraph that holds the initial of the next paragraph
 
 	// A slide's paragraph describes its own marker.
 	scheme string // bullet, or a type of automatic numbers
@@ -59,6 +60,8 @@ func (f *wordFormat) set(e xml.StartElement) {
 		f.script = value
 	case "position":
 		f.position = value
+	case "framePr":
+		f.dropCap = xmlAttribute(e, "dropCap")
 	case "rFonts":
 		f.font = cmp.Or(xmlAttribute(e, "asciiTheme"), xmlAttribute(e, "ascii"))
 
@@ -116,7 +119,10 @@ func (f *wordFormat) inherit(from *wordFormat) {
 	f.script = cmp.Or(f.script, from.script)
 	f.position = cmp.Or(f.position, from.position)
 	f.font = cmp.Or(f.font, from.font)
+	f.dropCap = cmp.Or(f.dropCap, from.dropCap)
 }
+
+func (f *wordFormat) isDropCap() bool { return f.dropCap == "drop" || f.dropCap == "margin" }
 
 // withStyles completes a format from its style, and from the styles that the style is based on.
 func (w *wordReader) withStyles(f wordFormat) wordFormat {
@@ -136,9 +142,12 @@ func (w *wordReader) withStyles(f wordFormat) wordFormat {
 func (w *wordReader) runFormat(scope wordScope) wordFormat {
 	format := w.withStyles(*scope.format)
 	if scope.paragraph != nil {
-		paragraph := w.withStyles(wordFormat{style: scope.paragraph.format.style})
+		paragraph := w.withStyles(wordFormat{style: scope.paragraph.format.style, dropCap: scope.paragraph.format.dropCap})
 		paragraph.position = "" // it shifts the whole line
 		format.inherit(&paragraph)
+	}
+	if format.isDropCap() {
+		format.position = "" // it aligns the initial with the lines beside it
 	}
 	return format
 }
