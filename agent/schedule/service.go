@@ -154,7 +154,7 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 
 	l, err := v.normalize()
 	if err == nil {
-		err = cmp.Or(v.checkSteps(), v.checkScopes(by.Auth))
+		err = cmp.Or(v.checkSteps(), v.checkDays(), v.checkScopes(by.Auth))
 	}
 	if err != nil {
 		return nil, err

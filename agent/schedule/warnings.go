@@ -104,6 +104,28 @@ func (s *Schedule) checkSteps() error {
 	return nil
 }
 
+// checkDays refuses two day fields about which programs disagree. A day matches if either field does,
+// but Vixie cron requires both if a field begins with "*" (https://github.com/robfig/cron/issues/70).
+// Stored lines aren't checked, and keep their times.
+func (s *Schedule) checkDays() error {
+	fields := strings.Fields(s.Cron)
+	if len(fields) != 5 {
+		return nil
+	}
+
+	ofMonth, ofWeek := fields[2], fields[4]
+	hasStar := strings.Contains(ofMonth+ofWeek, "*")
+	if !hasStar || isEveryDay(ofMonth) || isEveryDay(ofWeek) {
+		return nil
+	}
+	return fault.Invalid("schedule.cron", "The day fields %q and %q of the cron expression are ambiguous: a crontab requires both to "+
+		"match, and other schedulers either one. One of them must be *. To run when either matches, write them without *, as in 1-31/2.",
+		ofMonth, ofWeek)
+}
+
+// isEveryDay reports whether a day field leaves the choice to the other day field.
+func isEveryDay(field string) bool { return field == "*" || field == "?" || field == "*/1" }
+
 // Warnings describes the steps in the cron line that give unequal intervals.
 func (s *Schedule) Warnings() (warnings []string) {
 	for _, step := range s.steps() {

@@ -211,6 +211,18 @@ func TestApprovals_SettingsWithoutEffect(t *testing.T) {
 			t.Errorf("%s: got %d %s, want a refusal of the step", line, a.Status, a.Body)
 		}
 	}
+
+	for days, isAmbiguous := range map[string]bool{
+		"1-7 * */7": true, "*/2 * mon": true, "*/2 * */2": true, "1-7 * *,1": true, "1,*/10 * 1": true,
+		"1-7 * sun": false, "*/2 * *": false, "* * */2": false, "? * */2": false, "1-31/2 * mon": false, "1-7 * */1": false,
+	} {
+		a := tn.Do(t, "PUT", "/v1/schedules/sch_b", harness.JSON(`{"schedule":{"cron":%q,"run_request":{%s}}}`, "0 9 "+days, request))
+		isRefused := a.Status == 400 && strings.Contains(a.Str("error.message"), "ambiguous")
+		isAccepted := a.Status == 200
+		if isRefused != isAmbiguous || isAccepted == isAmbiguous {
+			t.Errorf("%s: got %d %s, want a refusal: %t", days, a.Status, a.Body, isAmbiguous)
+		}
+	}
 }
 
 // The names in config.tools are checked against the server, and take precedence if it has too many tools.
