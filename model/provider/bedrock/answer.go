@@ -1,6 +1,7 @@
 package bedrock
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -101,8 +102,9 @@ func (a *answer) readWhole(resp *transport.Response) error {
 // readStream reads the frames of an answer up to the last one, which has the usage.
 func (a *answer) readStream(resp *transport.Response) error {
 	var e event
+	stream := bufio.NewReader(resp)
 	for {
-		f, err := readFrame(resp)
+		f, err := readFrame(stream)
 		switch {
 		case errors.Is(err, io.EOF) && a.stop != "":
 			return a.judge()
@@ -115,13 +117,13 @@ func (a *answer) readStream(resp *transport.Response) error {
 		}
 
 		e = event{}
-		if err := resp.DecodeChunk(f.payload, &e); err != nil {
+		if err := resp.DecodeChunk(f.Payload, &e); err != nil {
 			return err
 		}
-		if kind := f.headers[":message-type"]; kind != "event" {
-			return a.client.Error(refine(transport.Failure{}, f.headers[":exception-type"]+f.headers[":error-code"], e.Message+f.headers[":error-message"]))
+		if kind := f.header(":message-type"); kind != "event" {
+			return a.client.Error(refine(transport.Failure{}, f.header(":exception-type")+f.header(":error-code"), e.Message+f.header(":error-message")))
 		}
-		if err := a.add(f.headers[":event-type"], &e); err != nil {
+		if err := a.add(f.header(":event-type"), &e); err != nil {
 			return err
 		}
 	}

@@ -65,7 +65,8 @@ func New(o Options) (*Provider, error) {
 	if o.Region == "" {
 		o.Region = regionOf(o.BaseURL)
 	}
-	o.Explain, o.Authorize = explain, signer{o.Region, time.Now}.authorize
+	o.Explain = explain
+	o.Authorize = signer{o.Region}.authorize
 	client, err := transport.New(o.Options)
 	if err != nil {
 		return nil, fmt.Errorf("bedrock: %w", err)
@@ -89,6 +90,9 @@ func regionOf(base string) string {
 	}
 	return "us-east-1"
 }
+
+// escape encodes everything but letters, digits and -._~, as AWS wants it (RFC 3986, section 2.3).
+func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
 // Close closes idle connections.
 func (p *Provider) Close() {

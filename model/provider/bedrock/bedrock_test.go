@@ -1,6 +1,7 @@
 package bedrock_test
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -47,6 +48,25 @@ func TestChat_Signed(t *testing.T) {
 	}
 	if err := chat(vendors.AccessKeyID + ":wrong"); !fault.Is(err, fault.Unavailable) || model.ScopeOf(err) != model.ScopeBackend {
 		t.Errorf("a wrong secret: %v", err)
+	}
+}
+
+// A secret that is corrected in a key's file applies to the next request.
+func TestChat_CorrectedSecret(t *testing.T) {
+	secret := "wrong"
+	key := func(context.Context, *transport.RefusedKey) (string, error) {
+		return vendors.AccessKeyID + ":" + secret, nil
+	}
+	s := vendors.Start(t, "bedrock")
+	p := MustProvider(t, bedrock.Options{Options: transport.Options{BaseURL: s.URL, Key: key}, Region: "eu-central-1"})
+
+	if _, err := p.Chat(t.Context(), "amazon.nova-pro-v1:0", modeltest.Say("hi"), nil); err == nil {
+		t.Fatal("a wrong secret was accepted")
+	}
+
+	secret = vendors.SecretAccessKey
+	if _, err := p.Chat(t.Context(), "amazon.nova-pro-v1:0", modeltest.Say("hi"), nil); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -108,14 +128,17 @@ func TestChat_Stream(t *testing.T) {
 			frames(thought("text", "hm"), thought("text", "m"), thought("signature", "sig"), stop, thought("redactedContent", "AAE="), stop, delta(map[string]any{"text": "yes"}), stop, end("end_turn")),
 			"stop", "", `[{"own":{"reasoningContent":{"reasoningText":{"text":"hmm","signature":"sig"}}}},{"own":{"reasoningContent":{"redactedContent":"AAE="}}},{"text":3}]`, "",
 		},
-		"cut call":     {frames(call, delta(map[string]any{"toolUse": map[string]any{"input": `{"text":"On`}}), stop, end("max_tokens")), "length", `{"text":"On`, "", ""},
-		"empty call":   {frames(call, stop, end("tool_use")), "tool_calls", "{}", "", ""},
-		"filtered":     {frames(end("guardrail_intervened")), "content_filter", "", "", ""},
-		"malformed":    {frames(call, end("malformed_tool_use")), "", "", "", fault.Unavailable},
-		"broken off":   {frames(stop), "", "", "", fault.Unavailable},
-		"half a frame": {frames(stop) + reply(end("end_turn")[:20]), "", "", "", fault.Unavailable},
-		"damaged":      {frames(damaged), "", "", "", fault.Unavailable},
-		"no frames":    {"<html><body>Welcome</body></html>", "", "", "", fault.Unavailable},
+		"cut call":       {frames(call, delta(map[string]any{"toolUse": map[string]any{"input": `{"text":"On`}}), stop, end("max_tokens")), "length", `{"text":"On`, "", ""},
+		"empty call":     {frames(call, stop, end("tool_use")), "tool_calls", "{}", "", ""},
+		"filtered":       {frames(end("guardrail_intervened")), "content_filter", "", "", ""},
+		"malformed":      {frames(call, end("malformed_tool_use")), "", "", "", fault.Unavailable},
+		"broken off":     {frames(stop), "", "", "", fault.Unavailable},
+		"half a frame":   {frames(stop) + reply(end("end_turn")[:20]), "", "", "", fault.Unavailable},
+		"cut at a field": {frames(end("end_turn")) + reply(stop[:12]), "", "", "", fault.Unavailable},
+		"huge frame":     {frames(delta(map[string]any{"text": strings.Repeat("a", 2<<20)}), end("end_turn")), "", "", "", fault.Unavailable},
+		"huge headers":   {frames(frame(strings.Repeat("a", 20<<10), nil), end("end_turn")), "", "", "", fault.Unavailable},
+		"damaged":        {frames(damaged), "", "", "", fault.Unavailable},
+		"no frames":      {"<html><body>Welcome</body></html>", "", "", "", fault.Unavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := MustProvider(t, bedrock.Options{Options: transport.Options{Transport: c.answer}, Region: "r"})

@@ -1,91 +1,65 @@
 package bedrock
 
 import (
+	"bufio"
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"io"
+
+	"github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream"
 )
 
-// maxFrame limits the size of one frame.
-const maxFrame = 2 << 20
-
-// preludeSize is the size of what comes before the headers of a frame: its length, that of the headers, and a checksum of both.
-const preludeSize = 12
+// The decoder limits neither a frame nor its headers, whose time grows with the square of their number.
+const (
+	maxFrame   = 2 << 20
+	maxHeaders = 16 << 10
+)
 
 var errFrame = errors.New("bedrock: corrupt stream frame")
 
 // frame is a message of AWS's event streams.
-type frame struct {
-	headers map[string]string // those whose value is a string
-	payload []byte
+type frame eventstream.Message
+
+// header returns a header's value, or "" if that isn't a string.
+func (f frame) header(name string) string {
+	value, _ := f.Headers.Get(name).(eventstream.StringValue)
+	return string(value)
 }
 
-// readFrame reads the next frame. It returns io.EOF at the end of the stream, and errFrame for anything that is no frame.
-func readFrame(r io.Reader) (frame, error) {
-	var prelude [preludeSize]byte
-	if _, err := io.ReadFull(r, prelude[:]); err != nil {
+// readFrame reads the next frame. It returns io.EOF at the end of the stream, io.ErrUnexpectedEOF
+// within a frame, and errFrame for anything that is no frame.
+func readFrame(stream *bufio.Reader) (frame, error) {
+	lengths, err := stream.Peek(8) // of the frame, and of its headers
+	if errors.Is(err, io.EOF) && len(lengths) > 0 {
+		return frame{}, io.ErrUnexpectedEOF
+	}
+	if err != nil {
 		return frame{}, err
 	}
-	size, headers := binary.BigEndian.Uint32(prelude[:]), binary.BigEndian.Uint32(prelude[4:])
-	const least = preludeSize + crc32.Size
-	if crc32.ChecksumIEEE(prelude[:8]) != binary.BigEndian.Uint32(prelude[8:]) || size < least || size > maxFrame || headers > size-least {
+	if binary.BigEndian.Uint32(lengths[4:]) > maxHeaders {
 		return frame{}, errFrame
 	}
-	rest := make([]byte, size-preludeSize)
-	if _, err := io.ReadFull(r, rest); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		return frame{}, err
+
+	source := frameSource{Reader: stream}
+	message, err := eventstream.NewDecoder().Decode(io.LimitReader(&source, maxFrame), nil)
+	switch {
+	case err == nil:
+		return frame(message), nil
+	case errors.Is(source.err, io.EOF):
+		return frame{}, io.ErrUnexpectedEOF
+	case source.err != nil:
+		return frame{}, source.err
 	}
-	body := rest[:len(rest)-crc32.Size]
-	if crc32.Update(crc32.ChecksumIEEE(prelude[:]), crc32.IEEETable, body) != binary.BigEndian.Uint32(rest[len(body):]) {
-		return frame{}, errFrame
-	}
-	named, err := readHeaders(body[:headers])
-	return frame{headers: named, payload: body[headers:]}, err
+	return frame{}, errFrame
 }
 
-// The type of a header's value is a number. sizes holds the sizes of those that have a fixed one; the others begin with their size.
-const (
-	typeBytes  = 6
-	typeString = 7
-)
+// frameSource keeps the stream's error, which can't be told from the decoder's own errors.
+type frameSource struct {
+	io.Reader
+	err error
+}
 
-var sizes = map[byte]int{0: 0, 1: 0, 2: 1, 3: 2, 4: 4, 5: 8, 8: 8, 9: 16}
-
-func readHeaders(b []byte) (map[string]string, error) {
-	headers := map[string]string{}
-	take := func(n int) []byte {
-		if n < 0 || n > len(b) {
-			return nil
-		}
-		taken := b[:n]
-		b = b[n:]
-		return taken
-	}
-	for len(b) > 0 {
-		name := take(1 + int(b[0]))
-		kind := take(1)
-		if name == nil || len(kind) == 0 {
-			return nil, errFrame
-		}
-		size, fixed := sizes[kind[0]]
-		if !fixed {
-			length := take(2)
-			if kind[0] != typeBytes && kind[0] != typeString || len(length) < 2 {
-				return nil, errFrame
-			}
-			size = int(binary.BigEndian.Uint16(length))
-		}
-		value := take(size)
-		if value == nil {
-			return nil, errFrame
-		}
-		if kind[0] == typeString {
-			headers[string(name[1:])] = string(value)
-		}
-	}
-	return headers, nil
+func (s *frameSource) Read(p []byte) (n int, err error) {
+	n, s.err = s.Reader.Read(p)
+	return n, s.err
 }
