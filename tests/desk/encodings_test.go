@@ -53,7 +53,7 @@ type fileKind struct {
 	// refusal is the exit code of a refusal. A load skips the file, and finds no other.
 	refusal int
 	// result returns what the command has made of the file, if its output doesn't show that.
-	result func(r *repository, out harness.Outcome) string
+	result func(r *repository) string
 }
 
 var fileKinds = map[string]fileKind{
@@ -67,7 +67,7 @@ var fileKinds = map[string]fileKind{
 	},
 	"attachment": {
 		file: "a.csv", text: "city;price\nWORDS;1,50\n", command: "runs create --agent agt_echo --watch --file a.csv",
-		takesCharset: true, refusal: 2,
+		takesCharset: true, refusal: 2, result: lastAnswer,
 	},
 	"price list": {
 		file: "prices.yaml", text: "models:\n  own/WORDS: {input_usd_per_million: 1.5, output_usd_per_million: 2}\n",
@@ -78,18 +78,24 @@ var fileKinds = map[string]fileKind{
 	},
 	"definition": {
 		file: "agent.yaml", text: "agent:\n  agent_id: agt_a\n  instructions: WORDS\n", command: "apply --file agent.yaml", refusal: 2,
-		result: func(r *repository, _ harness.Outcome) string {
-			defer r.run(0, "agents delete agt_a --yes-really")
+		result: func(r *repository) string {
+			defer r.Do(r.t, "DELETE", "/v1/agents/agt_a", nil)
 			return r.Want(r.t, 200, "GET", "/v1/agents/agt_a", nil).Str("agent.instructions")
 		},
 	},
 }
 
 // takePassages returns the only passage of the namespace kb, and deletes it.
-func takePassages(r *repository, _ harness.Outcome) string {
+func takePassages(r *repository) string {
 	stored := r.Want(r.t, 200, "GET", "/v1/memory/kb", nil)
 	r.Do(r.t, "DELETE", "/v1/memory/kb/"+stored.Str("memories.0.key"), nil)
 	return stored.Str("memories.0.value")
+}
+
+// lastAnswer returns the output of the newest run.
+func lastAnswer(r *repository) string {
+	runID := r.Want(r.t, 200, "GET", "/v1/runs?limit=1", nil).Str("runs.0.run_id")
+	return r.Want(r.t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.output.text")
 }
 
 // read saves a file, and returns what its command makes of it.
@@ -100,7 +106,7 @@ func (k fileKind) read(r *repository, content, flags string) string {
 	if k.result == nil {
 		return out.Stdout
 	}
-	return k.result(r, out)
+	return k.result(r)
 }
 
 // TestEncodings checks that each file gives the result of its UTF-8 form, or a refusal that names the encoding.
