@@ -66,6 +66,12 @@ func (c *call) run(rt *router) error {
 		}
 	}
 
+	if !c.route.Open && !c.route.showsCluster() {
+		if err := c.s.o.CheckClock(c.ctx()); err != nil {
+			return err
+		}
+	}
+
 	if err := c.awaitCurrent(fromPeer); err != nil {
 		return err
 	}

@@ -155,6 +155,9 @@ type Options struct {
 	// Behind returns an error while this node doesn't learn what happens in its cluster, so that nobody should wait here. Diverged
 	// returns one if its data is wrong, so that it serves only the state of the cluster. Both answer from memory, and may be nil.
 	Behind, Diverged func() error
+	// CheckClock returns an error if this node's clock is wrong, so that the node can judge no credential
+	// and no deadline. It waits briefly after the clock has stepped, and may be nil.
+	CheckClock func(ctx context.Context) error
 	// About describes this node.
 	About About
 	// Recover issues a platform administrator's key to whoever can use the node's socket, and revokes all others if asked to. Nil means that
@@ -239,6 +242,9 @@ func New(o Options) (*Server, error) {
 		if *check == nil {
 			*check = func() error { return nil }
 		}
+	}
+	if o.CheckClock == nil {
+		o.CheckClock = func(context.Context) error { return nil }
 	}
 	o.BodyMemory = cmp.Or(o.BodyMemory, DefaultBodyMemory)
 	if err := o.validate(); err != nil {

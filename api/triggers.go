@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -21,7 +22,7 @@ import (
 // deliverEvent receives another system's webhook for a trigger.
 func (c *call) deliverEvent() error {
 	c.audited = true // anybody can call this route, and must not cause writes
-	if err := c.s.checkAcceptsEvents(); err != nil {
+	if err := c.s.checkAcceptsEvents(c.ctx()); err != nil {
 		return err
 	}
 
@@ -81,13 +82,13 @@ func (c *call) receiveEvent() (trigger.Result, error) {
 }
 
 // checkAcceptsEvents makes the checks of the node's state that other open routes don't need.
-func (s *Server) checkAcceptsEvents() error {
+func (s *Server) checkAcceptsEvents(ctx context.Context) error {
 	joined := s.o.Schedules != nil
 
 	switch {
 	case s.o.Drill != nil:
 		return fault.New(fault.Forbidden, "This cluster is a drill, and accepts no events.").With("reason", drill.Reason)
-	case !joined || s.draining.Load() || s.o.Diverged() != nil:
+	case !joined || s.draining.Load() || s.o.Diverged() != nil || s.o.CheckClock(ctx) != nil:
 		return errNotReadyForEvents()
 	}
 	return nil

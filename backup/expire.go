@@ -58,6 +58,10 @@ func (j *job) beyondLimits(name string, newer int) bool {
 	if v.KeepLast != nil && *v.KeepLast > 0 && newer >= *v.KeepLast {
 		return true
 	}
+	if j.task.DeletionsPostponed() {
+		return false
+	}
+
 	written, _ := writtenAt(j.o.ClusterID, v.Name, name)
 	age := j.began.Sub(written)
 	if newer == 1 && age > 2*v.every() { // after such a gap, it may be the clock that is wrong

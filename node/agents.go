@@ -357,6 +357,7 @@ func (n *Node) openLoop() {
 		Memory:    w.runMemory,
 		Unstarted: w.sessions.Unstarted(),
 		Clock:     w.running,
+		Time:      w.clock.Time,
 	})
 }
 
@@ -382,6 +383,7 @@ func (n *Node) openForwarding() {
 		StackID:     n.dir.id.StackID,
 		Deltas:      w.hub.Delta,
 		Now:         w.running.Now,
+		CheckClock:  n.checkClock,
 		Observer:    w.metrics,
 		Logger:      n.log.Named("forward"),
 	})

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -74,7 +75,8 @@ func (n *Node) newAPI() (*api.Server, error) {
 		AuditRetention:   w.auditRetention,
 		Observe:          w.metrics.Request,
 		Dependencies:     n.dependencies,
-		Behind:           n.behind,
+		Behind:           func() error { return cmp.Or(n.behind(), n.w.clock.Verdict().Err()) },
+		CheckClock:       n.checkClock,
 		Diverged:         w.store.Diverged,
 		Executor:         n.newExecutor(),
 		About:            n.about(),

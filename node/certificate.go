@@ -22,6 +22,10 @@ func (n *Node) syncCertificate(ctx context.Context) error {
 	if record.ID == "" { // this node's copy of the store doesn't have it yet
 		return nil
 	}
+	if n.checkClock(ctx) != nil { // by a wrong clock, every certificate may be due
+		return nil
+	}
+
 	authorities, _, err := trust.ParseBundle(record.CA)
 	if err != nil {
 		return err
@@ -112,7 +116,7 @@ func (n *Node) retiredCAs() []byte {
 // operator replaces it, because the clock may be what is wrong.
 func (n *Node) caWarnings() []string {
 	authorities, _, err := trust.ParseBundle(n.cluster.credentials.tls.BundlePEM())
-	if err != nil || trust.ValidAt(authorities[0], time.Now()) {
+	if err != nil || trust.ValidAt(authorities[0], time.Now()) || n.clockIsWrong() {
 		return nil
 	}
 	return []string{fmt.Sprintf("The clock of %s is outside the CA's validity period (%s to %s), so partners and "+
@@ -129,7 +133,7 @@ func (n *Node) renewalWarnings() []string {
 
 	grace := min(time.Minute, expires.Sub(due)/10)
 	caIsInvalid := len(n.caWarnings()) > 0 // no renewal would help
-	if time.Since(due) < grace || caIsInvalid {
+	if time.Since(due) < grace || caIsInvalid || n.clockIsWrong() {
 		return nil
 	}
 	return []string{fmt.Sprintf("Node %s should have renewed its certificate at %s, and it is valid until %s. "+

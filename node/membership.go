@@ -72,6 +72,7 @@ func (n *Node) startMembership(ctx context.Context) error {
 	if err := n.w.replica.Start(ctx); err != nil {
 		return err
 	}
+	n.watchClock()
 	if n.drill() == nil { // a drill's settings may name production's members
 		n.down.background("search for members", n.findMembers)
 	}

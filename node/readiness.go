@@ -28,6 +28,9 @@ func (n *Node) dependencies(context.Context) map[string]error {
 	if err := n.eligibility.err(); err != nil {
 		deps["node"] = err
 	}
+	if err := n.w.clock.Verdict().Err(); err != nil {
+		deps["node"] = err
+	}
 	if n.draining.Load() {
 		deps["node"] = fault.New(fault.Unavailable, "This node is stopping.").With("service", "node")
 	}

@@ -37,6 +37,7 @@ import (
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/node/internal/metrics"
 	"github.com/nexixai/agentos/node/internal/migrate"
+	"github.com/nexixai/agentos/peer/clock"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/ledger"
@@ -57,6 +58,7 @@ import (
 type services struct {
 	metrics        *metrics.Metrics
 	running        *running.Clock
+	clock          *clock.Guard // nil in a node without a cluster listener
 	descriptors    descriptors
 	commands       commands
 	store          *monitoredStore
@@ -250,6 +252,7 @@ func (n *Node) openTenancy(context.Context) error {
 		Store:       w.store,
 		Commands:    w.commands.tenancy,
 		Tokens:      w.issuers,
+		Now:         n.clusterTime,
 		Unended:     retention.Unended,
 		Exporters:   exporters,
 		AuditCopied: n.o.PostgresURLFile != "",

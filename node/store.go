@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/toolseal"
 	"github.com/nexixai/agentos/internal/feature"
+	"github.com/nexixai/agentos/peer/clock"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
@@ -58,10 +59,12 @@ func (n *Node) openStore(ctx context.Context) error {
 		ScrubScope:   scrubScope, ScrubUnfinished: stillDeletes,
 		LeastApplied: func() uint64 { return n.cluster.membership.LeastApplied(context.Background()) },
 		MayLead:      func(r storage.Reader) error { return readable(r, who.StackID, n.o.StoreVersion) },
+		CheckClock:   func(term uint64) (uint64, error) { return n.w.clock.MayLead(term) },
 	})
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
+	n.w.clock = clock.New(clock.Options{ServerID: who.ServerID, LastStored: store.LastWritten(), Logger: n.log.Named("clock")})
 	n.w.store = n.monitor(store)
 	n.w.replica = store
 	n.down.push("store", func(context.Context) error { return store.Close() })
@@ -164,7 +167,10 @@ type monitoredStore struct {
 }
 
 func (n *Node) monitor(store serviceStore) *monitoredStore {
-	return &monitoredStore{serviceStore: store, Monitor: leader.Monitor{Admit: n.admitTask}}
+	return &monitoredStore{
+		serviceStore: store,
+		Monitor:      leader.Monitor{Admit: n.admitTask, PostponesDeletions: n.w.clock.PostponesDeletions},
+	}
 }
 
 // AwaitCurrent implements api.Replica.

@@ -95,7 +95,7 @@ func New(o Options) *Service {
 			End: d.reset, MaxBackoff: maxBackoff, Logger: d.log,
 		})
 	}
-	s.cleanup = leader.Start(leader.Options{Store: o.Store, Name: "feed_cleanup", Pass: s.forget, Logger: o.Logger})
+	s.cleanup = leader.Start(leader.Options{Store: o.Store, Name: "feed_cleanup", DeletesByAge: true, Pass: s.forget, Logger: o.Logger})
 	return s
 }
 

@@ -173,6 +173,9 @@ type Options struct {
 	Unstarted <-chan []queue.Lease
 	// Clock keeps a pause of the process from counting against tool calls. It may be nil.
 	Clock *running.Clock
+	// Time returns the cluster's time, and whether this node's clock is wrong. Workers then give up
+	// their runs as at a shutdown. Nil means time.Now, and a right clock.
+	Time func() (now time.Time, wrongClock bool)
 	// Observer may be nil.
 	Observer Observer
 	// Logger may be nil.

@@ -32,7 +32,8 @@ func (w *worker) load() (Action, error) {
 	}
 	w.renew(w.work.Deadline)
 	plan, planErr := w.plan()
-	if errors.Is(planErr, service.ErrGrantClosed) {
+	_, wrongClock := w.now() // which may have misled the plan
+	if wrongClock || errors.Is(planErr, service.ErrGrantClosed) {
 		return Action{Kind: Stop, Release: true}, nil
 	}
 	if planErr != nil && retry.Transient(planErr) {

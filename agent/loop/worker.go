@@ -185,7 +185,7 @@ func (w *worker) renewLocked(deadline time.Time) {
 	w.interruptible = ctx
 	w.ctx, w.cut, w.ended = ctx, cut, func() {}
 	if !deadline.IsZero() {
-		w.ctx, w.ended = context.WithDeadline(ctx, deadline)
+		w.ctx, w.ended = context.WithTimeout(ctx, time.Until(deadline)) // a later step of the clock doesn't move it
 	}
 }
 
@@ -226,14 +226,23 @@ func (w *worker) log() *zap.Logger {
 
 // input adds the fields that every Outcome has.
 func (w *worker) input(in Outcome) Outcome {
-	in.Now = time.Now()
+	now, wrongClock := w.now()
+	in.Now = now
 	in.Signaled = w.signaled.Load()
-	in.Expired = errors.Is(w.ctx.Err(), context.DeadlineExceeded)
+	in.Expired = !wrongClock && errors.Is(w.ctx.Err(), context.DeadlineExceeded)
 	if w.work != nil && !in.Now.Before(w.work.Deadline) { // a tool call's timer may fire before that of w.ctx
 		in.Expired = true
 	}
-	in.Leaving = in.Leaving || w.r.accepting.Err() != nil
+	in.Leaving = in.Leaving || w.r.accepting.Err() != nil || wrongClock
 	return in
+}
+
+// now returns the cluster's time, and whether this node's clock differs from it.
+func (w *worker) now() (now time.Time, wrongClock bool) {
+	if w.r.o.Time == nil {
+		return time.Now(), false
+	}
+	return w.r.o.Time()
 }
 
 // loop executes one action after another until the core returns Stop.

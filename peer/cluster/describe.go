@@ -115,6 +115,7 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	found := diagnosis{self: own.StackID, states: states}
 	found.apply(d)
 	d.addWarnings(voters, own.Diverged, states)
+	d.Warnings = append(d.Warnings, m.clockWarnings(states)...)
 	d.Warnings = append(d.Warnings, eligibility.Warnings(m.setups(states))...)
 
 	if m.o.Warnings != nil {

@@ -263,6 +263,12 @@ func post[A any](ctx context.Context, conn *tls.Conn, addr, path string, req any
 		}
 		return nil, f
 	}
+	if path != InitPath { // whose response has the only copy of the administrator's key
+		if err := checkClock(addr, resp.Header); err != nil {
+			return nil, err
+		}
+	}
+
 	answer := new(A)
 	if err := strictjson.DecodeTolerant(raw, answer); err != nil {
 		return broke(err)

@@ -53,6 +53,9 @@ func (m *Membership) eligible(ctx context.Context, to string) error {
 	if st != nil && st.Setup.Excluded() {
 		return fault.New(fault.Conflict, "Cannot transfer Raft leadership to node %s. %s", to, st.Setup.Exclusion)
 	}
+	if st != nil && st.WrongClock {
+		return fault.New(fault.Conflict, "Cannot transfer Raft leadership to node %s: its clock is wrong.", to)
+	}
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/zaplog"
+	"github.com/nexixai/agentos/peer/clock"
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/listener"
 	"github.com/nexixai/agentos/peer/registry"
@@ -42,6 +43,8 @@ type MembershipOptions struct {
 	Members   *registry.MemberCache
 	Transport *Transport
 	Log       Log
+	// Clock gets the times of the other members. Optional.
+	Clock *clock.Guard
 	// Seal decrypts the cluster's secrets; nil means that this node can't sign certificates.
 	Seal *trust.SealKey
 	// ShareSeal reports whether a joining node gets the seal key, given a state of the store that
@@ -199,6 +202,9 @@ func (m *Membership) authority() (*trust.Authority, error) {
 		return nil, fault.New(fault.Unavailable,
 			"Cannot sign the certificate: this node has no seal key. Use another node, or restart this node with --seal-key-file.").With("service", "ca")
 	}
+	if err := m.o.Clock.Verdict().Err(); err != nil { // the certificate would have wrong dates
+		return nil, err
+	}
 	c, err := m.record()
 	if err != nil {
 		return nil, err
@@ -232,6 +238,10 @@ func (m *Membership) Handle(ctx context.Context, caller trust.ID, leaf *x509.Cer
 	m.recordContact(caller.Name)
 	switch {
 	case q.Status != nil:
+		if row, listed := m.o.Members.Member(caller.Name); listed {
+			m.o.Clock.Hear(row.ServerID, q.Status.Clock)
+		}
+
 		st := m.o.Status()
 		st.Followers = m.followers()
 		if at := q.Status.Address; at != "" && len(at) <= maxAddress {
@@ -271,7 +281,8 @@ func (m *Membership) Handle(ctx context.Context, caller trust.ID, leaf *x509.Cer
 // Probe asks a member for its current state.
 func (m *Membership) Probe(ctx context.Context, other registry.Member) (*Status, error) {
 	began := time.Now()
-	r, err := m.o.Transport.Call(ctx, other.ClusterAddr, other.StackID, Request{Status: &StatusRequest{}})
+	sent := m.o.Clock.Now()
+	r, err := m.o.Transport.Call(ctx, other.ClusterAddr, other.StackID, Request{Status: &StatusRequest{Clock: began.UTC()}})
 	if err != nil {
 		return nil, err
 	}
@@ -280,6 +291,7 @@ func (m *Membership) Probe(ctx context.Context, other registry.Member) (*Status,
 	}
 	m.recordContact(other.StackID)
 	m.recordHealth(other.StackID, r.Status, began)
+	m.o.Clock.Record(r.Status.ServerID, r.Status.Clock, sent)
 	return r.Status, nil
 }
 

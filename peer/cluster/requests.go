@@ -67,10 +67,13 @@ func (q *Request) timeout() time.Duration {
 	return requestTimeout
 }
 
-// StatusRequest is empty, unless the caller is looking for the other members.
+// StatusRequest asks for a member's Status.
 type StatusRequest struct {
-	// Address is where the caller can be reached. The answer then contains Status.Addresses.
+	// Address is set by a caller that is looking for the other members, and says where the caller can
+	// be reached. The answer then contains Status.Addresses.
 	Address string `json:"address,omitempty"`
+	// Clock is the caller's time, by which the other member notices that one of the clocks has changed.
+	Clock time.Time `json:"clock,omitzero"`
 }
 
 // OutcomesRequest says how much the answer may cost.
@@ -139,6 +142,8 @@ type Status struct {
 	CAFingerprint string `json:"ca_fingerprint,omitempty"`
 	// Clock is the member's time when it answered.
 	Clock time.Time `json:"clock,omitzero"`
+	// WrongClock says that most voters contradict that time, so the member does not serve.
+	WrongClock bool `json:"wrong_clock,omitempty"`
 	// Offer is what the member supports; nil while it starts.
 	Offer *negotiation.Offer `json:"offer,omitempty"`
 	// Unmet says what is wrong with each dependency of /readyz that fails.

@@ -57,3 +57,15 @@ func (r *relay) targetsUnreachable() error {
 	}
 	return nil
 }
+
+// leaveIfClockIsWrong returns the run to the queue and returns errDone, if this node's clock is wrong.
+func (r *relay) leaveIfClockIsWrong() error {
+	if r.f.o.CheckClock == nil || r.f.o.CheckClock(r.ctx) == nil {
+		return nil
+	}
+
+	if err := r.store(func() error { return r.f.o.Holder.Release(r.ctx, r.lease) }); err != nil {
+		return err
+	}
+	return errDone
+}

@@ -210,7 +210,11 @@ func (r *relay) load() error {
 // valid is confirmLease for the relay's own goroutine. The wait doesn't count as the peer's silence.
 func (r *relay) valid() error {
 	defer r.liveness.excuse(r.f.o.Now())
-	return r.confirmLease()
+
+	if err := r.confirmLease(); err != nil {
+		return err
+	}
+	return r.leaveIfClockIsWrong()
 }
 
 // confirmLease waits while the lease may have passed to another node, and returns errDone if the lease

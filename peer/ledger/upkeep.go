@@ -98,8 +98,10 @@ func (u *upkeep) turn(ctx context.Context, l Ledger, r *round, calls bool) error
 		}
 		r.released = l.OpenLines
 	}
-	if err := s.expire(ctx, &l); err != nil {
-		return err
+	if !u.task.DeletionsPostponed() { // otherwise the next day's turn does it
+		if err := s.expire(ctx, &l); err != nil {
+			return err
+		}
 	}
 	if r.day = began; !calls {
 		return nil

@@ -43,6 +43,8 @@ type Options struct {
 	Lane func(Entry) string
 	// Gather delays the wake-ups by Indexes, so that one pass handles many entries.
 	Gather time.Duration
+	// DeletesByAge says that the task does nothing else, so no pass begins while Task.DeletionsPostponed.
+	DeletesByAge bool
 	// MaxBackoff limits the pause after a failed pass or item. The default is 30 seconds.
 	MaxBackoff time.Duration
 	Logger     *zap.Logger
@@ -50,13 +52,14 @@ type Options struct {
 
 // Task is a task that runs while its node leads. It is safe for concurrent use.
 type Task struct {
-	o       Options
-	stops   []func()
-	sooner  chan struct{} // capacity 1: next has moved
-	workers sync.WaitGroup
-	queue   queue
-	changed changedKeys
-	admit   func(context.Context, string) bool // the Monitor's, or nil
+	o         Options
+	stops     []func()
+	sooner    chan struct{} // capacity 1: next has moved
+	workers   sync.WaitGroup
+	queue     queue
+	changed   changedKeys
+	admit     func(context.Context, string) bool // the Monitor's, or nil
+	postponed func() bool                        // the Monitor's, or nil
 
 	mu        sync.Mutex
 	leading   <-chan struct{} // closed when the leadership ends; nil while this node doesn't lead
@@ -165,7 +168,7 @@ func (t *Task) run(ctx context.Context) {
 	if t.o.Begin != nil {
 		t.o.Begin()
 	}
-	for t.sleep(ctx) {
+	for t.sleep(ctx) && t.awaitDeletions(ctx) {
 		wait, err := t.o.Pass(ctx)
 		if ctx.Err() != nil {
 			break
@@ -181,6 +184,24 @@ func (t *Task) run(ctx context.Context) {
 	if t.o.End != nil {
 		t.o.End()
 	}
+}
+
+// DeletionsPostponed reports whether the task must leave data alone that its age would condemn,
+// because the leader's clock may be wrong.
+func (t *Task) DeletionsPostponed() bool { return t.postponed != nil && t.postponed() }
+
+// awaitDeletions holds back a task that only deletes by age. It returns false if ctx ends first.
+func (t *Task) awaitDeletions(ctx context.Context) bool {
+	for t.o.DeletesByAge && t.DeletionsPostponed() {
+		if !retry.Wait(ctx, nil, time.Second) {
+			return false
+		}
+
+		t.mu.Lock()
+		t.passBegan = time.Now() // a task that waits doesn't hang
+		t.mu.Unlock()
+	}
+	return true
 }
 
 // reset forgets what belonged to the former leadership.
@@ -369,6 +390,8 @@ type Monitor struct {
 	// Admit, unless nil, decides whether a task runs during a leadership, and may block until ctx ends.
 	// It must be set before a task is started.
 	Admit func(ctx context.Context, task string) bool
+	// PostponesDeletions, unless nil, answers Task.DeletionsPostponed. It must be set before a task is started.
+	PostponesDeletions func() bool
 
 	mu    sync.Mutex
 	tasks []*Task
@@ -377,7 +400,9 @@ type Monitor struct {
 func (m *Monitor) register(t *Task) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.tasks, t.admit = append(m.tasks, t), m.Admit
+	m.tasks = append(m.tasks, t)
+	t.admit = m.Admit
+	t.postponed = m.PostponesDeletions
 }
 
 // Tasks returns the health of all tasks, in the order of their registration.

@@ -46,13 +46,19 @@ func (s *Store) leaderLoop(leads <-chan bool, duties *duties) {
 	if s.raft.State() != raft.Leader || s.raft.CurrentTerm() != term {
 		return
 	}
-	if err := s.mayLead(); err != nil {
+	steps, err := s.o.CheckClock(term)
+	if err == nil {
+		err = s.mayLead()
+	}
+	if err != nil {
 		s.log.Debug("member is not ready to process commands as Raft leader", zap.Error(err))
 		s.pause(leads)
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &leadership{s: s, id: randomWord(), last: s.position.Load().version, commits: newCommitNotifier(ctx, s, term)}
+	l.term = term
+	l.clockSteps = steps
 	s.barrierIndex.Store(s.raft.CommitIndex())
 	s.updateAddress()
 	s.leading.Store(term)
@@ -60,7 +66,7 @@ func (s *Store) leaderLoop(leads <-chan bool, duties *duties) {
 	s.leaderChanged.broadcast()
 	s.log.Info("Raft leadership acquired", zap.Uint64("term", term))
 	duties.begin(ctx)
-	err := l.run(leads)
+	err = l.run(leads)
 	cancel()
 	s.leading.Store(0)
 	l.close()

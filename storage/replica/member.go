@@ -64,8 +64,8 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 	if len(voters) == 0 {
 		return fault.New(fault.NotFound, "The cluster has no voter %q to transfer leadership to.", id)
 	}
-	term := s.leading.Load()
-	if term == 0 {
+	term := s.raft.CurrentTerm()
+	if s.raft.State() != raft.Leader { // a leader that may not evaluate commands has to hand over too
 		return errQuorum(raft.ErrNotLeader)
 	}
 	followers := s.Followers() // raft refuses all commands while it waits for the successor to catch up

@@ -64,6 +64,10 @@ type Options struct {
 	// error, no commands are evaluated, and it is called again for as long as the member remains leader. nil means always. It
 	// must not block.
 	MayLead func(storage.Reader) error
+	// CheckClock is like MayLead, but is also called for each group of commands, after their time has
+	// been read. An error or another number of steps ends the period of leadership and its duties, so
+	// that nothing goes on with a time from before the check. Optional.
+	CheckClock func(term uint64) (steps uint64, err error)
 
 	// Fast shortens raft's timeouts to about a third, for tests and demonstrations.
 	Fast bool
@@ -161,6 +165,9 @@ func (o Options) withDefaults() (Options, error) {
 	o.OpenFiles = cmp.Or(o.OpenFiles, 512)
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.CheckClock == nil {
+		o.CheckClock = func(uint64) (uint64, error) { return 0, nil }
 	}
 	if o.Urgent == nil {
 		o.Urgent = func(string) bool { return false }

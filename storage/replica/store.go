@@ -346,3 +346,13 @@ func (s *Store) acquire() *state {
 	s.cur.refs.Add(1)
 	return s.cur
 }
+
+// LastWritten returns the leader's time at the last entry of this member's log, or zero if the log is empty.
+func (s *Store) LastWritten() time.Time {
+	var last raft.Log
+	index, _ := s.logs.LastIndex()
+	if s.logs.GetLog(index, &last) != nil {
+		return time.Time{}
+	}
+	return last.AppendedAt
+}

@@ -22,11 +22,16 @@ type leadership struct {
 	buffer    []*proposal // backing array of proposals
 	cache     scanCache
 	commits   *commitNotifier
+
+	term       uint64
+	clockSteps uint64 // at the beginning; see Options.CheckClock
 }
 
 var (
 	// errLeadershipChanged ends a leadership after a change, even if this node has become the leader again.
 	errLeadershipChanged = errors.New("storage: Raft leadership lost")
+	// errClockStepped ends a leadership whose duties have computed their times with another clock.
+	errClockStepped = errors.New("storage: the leader's clock has stepped")
 	// errSkipped means that every replica skipped the entry, because it had been evaluated on an outdated state.
 	errSkipped = errors.New("storage: the write was not applied: the store changed after the Raft entry was prepared")
 )
@@ -69,12 +74,16 @@ func (l *leadership) run(leads <-chan bool) error {
 // evaluateGroup evaluates one group of waiting proposals and replicates it.
 func (l *leadership) evaluateGroup() error {
 	s := l.s
+	now := s.o.Now().UTC()
+	if err := l.checkClock(); err != nil {
+		return err
+	}
+
 	st := s.acquire()
 	if st == nil {
 		return storage.ErrClosed
 	}
 	s.disk.check() // other processes may fill the disk between two ticks; the check is cheap compared with a sync
-	now := s.o.Now().UTC()
 	l.cache.setSource(st)
 	changes := storage.NewGroup(&l.cache, now)
 	g := &group{base: l.last, own: version{l.id, l.last.n + 1}}
@@ -119,6 +128,15 @@ func (l *leadership) evaluateGroup() error {
 	}
 	l.cache.apply(changes)
 	return nil
+}
+
+// checkClock returns an error if commands must not get a time that was read before the call.
+func (l *leadership) checkClock() error {
+	steps, err := l.s.o.CheckClock(l.term)
+	if err == nil && steps != l.clockSteps {
+		return errClockStepped
+	}
+	return err
 }
 
 // propose replicates one entry through the log. The proposals are completed when the entry is applied here.

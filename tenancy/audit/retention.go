@@ -100,7 +100,8 @@ func NewRetention(o RetentionOptions) *Retention {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Retention{o: o}
 	r.task = leader.Start(leader.Options{
-		Store: o.Store, Name: "audit_retention", Pass: r.pass, Track: PeriodKeys, MaxBackoff: time.Hour, Logger: o.Logger,
+		Store: o.Store, Name: "audit_retention", Pass: r.pass, Track: PeriodKeys,
+		DeletesByAge: true, MaxBackoff: time.Hour, Logger: o.Logger,
 	})
 	return r
 }

@@ -26,7 +26,12 @@ const (
 
 // Commands are the commands with which this package changes the store.
 type Commands struct {
-	sweep storage.Call[struct{}, outcome]
+	sweep storage.Call[sweepArgs, outcome]
+}
+
+type sweepArgs struct {
+	// OnlyReservations keeps all data, because deletions by age are postponed.
+	OnlyReservations bool `json:"only_reservations,omitempty"`
 }
 
 // outcome reports what one sweep did and when the next one is due.
@@ -43,8 +48,15 @@ type Expire func(tx storage.Tx, limit int) (int, error)
 
 // Define registers this package's command with reg. more removes what belongs to other packages.
 func Define(reg *storage.Registry, more ...Expire) *Commands {
-	kinds := append([]Expire{storage.SweepAnswers, tenancy.Sweep, quota.Expire, budget.Expire}, more...)
-	return &Commands{sweep: storage.Define(reg, "tenancy.sweep", func(tx storage.Tx, _ struct{}) (outcome, error) { return evalSweep(tx, kinds) })}
+	all := append([]Expire{storage.SweepAnswers, tenancy.Sweep, quota.Expire, budget.Expire}, more...)
+
+	eval := func(tx storage.Tx, a sweepArgs) (outcome, error) {
+		if a.OnlyReservations {
+			return evalSweep(tx, []Expire{quota.Expire})
+		}
+		return evalSweep(tx, all)
+	}
+	return &Commands{sweep: storage.Define(reg, "tenancy.sweep", eval)}
 }
 
 func evalSweep(tx storage.Tx, kinds []Expire) (out outcome, err error) {
@@ -99,7 +111,7 @@ func (s *Sweeper) Close() { s.task.Close() }
 
 // pass removes a piece of what is due.
 func (s *Sweeper) pass(ctx context.Context) (time.Duration, error) {
-	out, _, err := s.cmds.sweep.Do(ctx, s.store, "", struct{}{})
+	out, _, err := s.cmds.sweep.Do(ctx, s.store, "", sweepArgs{OnlyReservations: s.task.DeletionsPostponed()})
 	for _, what := range out.Failed {
 		s.log.Error("failed to remove expired records; will retry in an hour", zap.String("error", what))
 	}

@@ -89,7 +89,8 @@ func New(o Options) *Reconciler {
 	r.deadlines = start(leader.Options{
 		Name: "run_deadlines", Pass: r.enforceDeadlines, Queue: state.Deadlines, Begin: func() { r.restored.Store(false) },
 	})
-	start(leader.Options{Name: "inbound_notes", Pass: r.DeleteExpiredNotes}) // it watches nothing, so there is nothing to close
+	// This task watches nothing, so there is nothing to close.
+	start(leader.Options{Name: "inbound_notes", Pass: r.DeleteExpiredNotes, DeletesByAge: true})
 	r.expirer = queue.NewSessionExpirer(queue.ExpirerOptions{
 		Store: o.Store, Commands: o.QueueCommands, Logger: o.Logger, Changed: r.sessions.Wake,
 		Own: o.OwnSession, Now: o.Now,

@@ -61,7 +61,7 @@ func New(store storage.Store, c *Commands, runs *service.Service, relays *outbou
 	r.unwatch = store.Watch("tenant/", &r.ends)
 	r.task = leader.Start(leader.Options{
 		Store: store, Name: "run_retention", Pass: r.deleteExpiredRuns, Track: tenancy.RetentionKeys,
-		MaxBackoff: time.Hour, Logger: log,
+		DeletesByAge: true, MaxBackoff: time.Hour, Logger: log,
 		End: func() {
 			r.forgetSearches()
 			r.held.Store(0)
