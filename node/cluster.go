@@ -146,9 +146,6 @@ func (n *Node) openCluster(ctx context.Context) error {
 func (n *Node) newMembership(members *registry.MemberCache, log *zap.Logger) *cluster.Membership {
 	c := &n.cluster
 
-	// The reconciler's tasks wait for a renewal like all others, but are not part of the node's task health.
-	gated := n.monitor(n.w.replica)
-
 	// The sources are opened before anybody can ask.
 	warnings := func() []string {
 		return slices.Concat(n.addressWarnings(), n.nameWarnings(), n.w.issuers.Troubles(), n.w.backups.Warnings(),
@@ -158,7 +155,7 @@ func (n *Node) newMembership(members *registry.MemberCache, log *zap.Logger) *cl
 	return cluster.NewMembership(cluster.MembershipOptions{
 		Drill:            n.drill(),
 		DescribeCopy:     n.describePostgres,
-		Store:            gated,
+		Store:            n.w.store,
 		Commands:         n.w.commands.members,
 		Members:          members,
 		Transport:        c.transport,

@@ -20,63 +20,67 @@ type LeaderClient struct {
 	transport *Transport
 
 	mu     sync.Mutex
-	idle   map[string][]net.Conn // by address
+	idle   map[route][]net.Conn
 	closed bool
 }
 
+// route is a member at an address. The address alone may lead to another member later.
+type route struct{ stackID, address string }
+
 // NewLeaderClient returns a LeaderClient that dials through d.
 func NewLeaderClient(d *Transport) *LeaderClient {
-	return &LeaderClient{transport: d, idle: make(map[string][]net.Conn)}
+	return &LeaderClient{transport: d, idle: make(map[route][]net.Conn)}
 }
 
 // Forward sends batch to the node stackID at address and returns its answer. After any error the outcome is unknown, because the
 // batch may have arrived.
 func (c *LeaderClient) Forward(ctx context.Context, stackID, address string, batch []byte) ([]byte, error) {
-	conn, err := c.conn(ctx, stackID, address)
+	to := route{stackID, address}
+	conn, err := c.conn(ctx, to)
 	if err != nil {
 		return nil, err
 	}
 	answer, err := roundTrip(ctx, conn, batch)
 	if err != nil {
 		_ = conn.Close()
-		c.closeIdle(address)
+		c.closeIdle(to)
 		return nil, fmt.Errorf("cluster: failed to forward writes to node %s at TCP %s: %w", stackID, address, err)
 	}
-	c.release(address, conn)
+	c.release(to, conn)
 	return answer, nil
 }
 
-func (c *LeaderClient) conn(ctx context.Context, stackID, address string) (net.Conn, error) {
+func (c *LeaderClient) conn(ctx context.Context, to route) (net.Conn, error) {
 	c.mu.Lock()
-	if n := len(c.idle[address]); n > 0 {
-		conn := c.idle[address][n-1]
-		c.idle[address] = c.idle[address][:n-1]
+	if n := len(c.idle[to]); n > 0 {
+		conn := c.idle[to][n-1]
+		c.idle[to] = c.idle[to][:n-1]
 		c.mu.Unlock()
 		return conn, nil
 	}
 	c.mu.Unlock()
-	return c.transport.Dial(ctx, address, stackID, Commands)
+	return c.transport.Dial(ctx, to.address, to.stackID, Commands)
 }
 
-func (c *LeaderClient) release(address string, conn net.Conn) {
+func (c *LeaderClient) release(to route, conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || len(c.idle[address]) >= idleConns {
+	if c.closed || len(c.idle[to]) >= idleConns {
 		_ = conn.Close()
 		return
 	}
-	c.idle[address] = append(c.idle[address], conn)
+	c.idle[to] = append(c.idle[to], conn)
 }
 
 // closeIdle closes the idle connections to a member, which are likely to be as dead as one that has failed.
-func (c *LeaderClient) closeIdle(address string) {
+func (c *LeaderClient) closeIdle(to route) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	for _, conn := range c.idle[address] {
+	for _, conn := range c.idle[to] {
 		_ = conn.Close()
 	}
-	delete(c.idle, address)
+	delete(c.idle, to)
 }
 
 // Close closes the idle connections.

@@ -28,7 +28,7 @@ type change struct {
 // health is the state of a server as observed by the leader.
 type health struct {
 	healthy bool // it answers, and acknowledges new entries in time
-	stable  bool // it has been healthy for at least ReconcilerOptions.Stable, and has disk space
+	stable  bool // it has been healthy for as long as ReconcilerOptions.Stable demands, and has disk space
 	full    bool // its disk is below the floor
 	dead    bool // it has not been healthy for at least ReconcilerOptions.Dead
 	mayLead bool // it is ready, and its configuration doesn't exclude it from work
@@ -73,7 +73,7 @@ func (v *view) plan() change {
 		return c
 	}
 	for _, s := range v.servers { // members whose address has changed
-		if m, ok := v.member(s.ID); ok && m.ClusterAddr != s.Address {
+		if m, ok := v.member(s.ID); ok && replica.PlainAddress(m.ClusterAddr) != s.Address {
 			if s.Voter {
 				return change{changeVote, s.ID, m.ClusterAddr}
 			}

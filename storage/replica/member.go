@@ -10,14 +10,16 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 )
 
-// Configuration returns the members as this replica knows them.
+// Configuration returns the members as this replica knows them. Several may have the same address.
 func (s *Store) Configuration() []Server {
 	var out []Server
 	for _, server := range s.servers() {
-		out = append(out, Server{ID: string(server.ID), Address: string(server.Address), Voter: server.Suffrage == raft.Voter})
+		address := PlainAddress(string(server.Address))
+		out = append(out, Server{ID: string(server.ID), Address: address, Voter: server.Suffrage == raft.Voter})
 	}
 	return out
 }
@@ -27,14 +29,14 @@ func (s *Store) Configuration() []Server {
 // non-voter first, and wait until it has caught up.
 func (s *Store) AddVoter(ctx context.Context, id, address string) error {
 	return s.change(ctx, func() raft.Future {
-		return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), 0, s.o.RequestTimeout)
+		return s.raft.AddVoter(raft.ServerID(id), s.spell(raft.ServerID(id), address), 0, s.o.RequestTimeout)
 	})
 }
 
 // AddNonvoter adds the server id at address without a vote; see AddVoter.
 func (s *Store) AddNonvoter(ctx context.Context, id, address string) error {
 	return s.change(ctx, func() raft.Future {
-		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, s.o.RequestTimeout)
+		return s.raft.AddNonvoter(raft.ServerID(id), s.spell(raft.ServerID(id), address), 0, s.o.RequestTimeout)
 	})
 }
 
@@ -87,6 +89,8 @@ func (s *Store) change(ctx context.Context, begin func() raft.Future) error {
 	go func() { result <- begin().Error() }()
 	select {
 	case err := <-result:
+		retry.Signal(s.queue.wake) // the writer tells the followers of the commit
+
 		switch {
 		case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrEnqueueTimeout),
 			errors.Is(err, raft.ErrLeadershipTransferInProgress):
@@ -100,13 +104,13 @@ func (s *Store) change(ctx context.Context, begin func() raft.Future) error {
 	}
 }
 
-// readdress updates this server's own address in the configuration if the address has changed and this server is the only
+// updateAddress updates this server's own address in the configuration if the address has changed and this server is the only
 // voter.
 func (s *Store) updateAddress() {
 	if !s.soleVoter() {
 		return
 	}
-	want := raft.ServerAddress(s.address())
+	want := s.spell(raft.ServerID(s.o.ServerID), s.address())
 	for _, server := range s.servers() {
 		if server.ID == raft.ServerID(s.o.ServerID) && server.Address != want {
 			if err := s.raft.AddVoter(server.ID, want, 0, time.Second).Error(); err != nil {

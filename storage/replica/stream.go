@@ -35,6 +35,7 @@ func newStream(s Stream) *stream { return &stream{Stream: s, conns: make(map[*st
 
 // Dial implements raft.StreamLayer.
 func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (c net.Conn, err error) {
+	address = raft.ServerAddress(PlainAddress(string(address)))
 	if d, ok := s.Stream.(ServerDialer); ok {
 		c, err = dialServer(d, address, timeout)
 	} else {

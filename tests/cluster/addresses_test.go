@@ -105,7 +105,8 @@ func TestAddresses_AllChange(t *testing.T) {
 	}
 }
 
-// TestAddresses_Exchanged lets two nodes take over each other's addresses. An address alone must not decide who votes there.
+// TestAddresses_Exchanged lets two nodes take over each other's addresses. An address alone must not decide who votes there,
+// and a further node must be able to join.
 //
 // Requirements: N3.
 func TestAddresses_Exchanged(t *testing.T) {
@@ -122,6 +123,17 @@ func TestAddresses_Exchanged(t *testing.T) {
 	t.Logf("a leader after %v", took.Round(time.Millisecond))
 	stillWorks(t, c, tn, kept)
 	listed(t, c, (*harness.Node).ClusterAddr)
+
+	c.AddNode(t, "stk_n4")
+
+	// The status and the alert take the leader's tasks from the same list as the metrics.
+	admin := harness.NewClient(c.Leader(t).AdminURL(), "")
+	defer admin.Close()
+
+	const want = `agentos_leader_task_stalled{task="members"} 0`
+	if metrics := admin.Want(t, 200, "GET", "/metrics", nil).Body; !strings.Contains(string(metrics), want) {
+		t.Errorf("the leader's metrics lack %s", want)
+	}
 }
 
 // TestAddresses_Names moves a cluster from addresses to names by restarting one node after the other, and then gives all nodes other
