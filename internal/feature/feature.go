@@ -25,6 +25,10 @@ type Feature int
 // values, or would read the omissions differently.
 const SafeDefaults Feature = 22
 
+// ShortLease means that no member leads with a lease of more than half a second, so that followers may
+// elect another leader after that time.
+const ShortLease Feature = 22
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

@@ -147,7 +147,7 @@ func (m *Node) Delay(other *Node, d time.Duration) {
 
 // Lag delays by d what the node receives on its cluster listener, until the network heals. A
 // follower's copy of the store then trails the leader's, while its own calls are answered at once.
-// It loses its leader unless d is well below the heartbeat timeout: 300 ms, or 1 s with normal timing.
+// It loses its leader unless d is well below the election timeout: 300 ms, or 500 ms with standard timing.
 func (m *Node) Lag(d time.Duration) {
 	listener := path{to: fmt.Sprintf("%s:%d", m.addr, portCluster)}
 	m.c.change(func(paths map[path]state) { paths[listener] = state{delay: d} })

@@ -30,7 +30,7 @@ func TestStreams_LaggingMember(t *testing.T) {
 		follower = cluster.Node(2)
 	}
 	cluster.WaitEqual()
-	follower.Lag(400 * time.Millisecond)
+	follower.Lag(200 * time.Millisecond)
 	defer cluster.Heal()
 
 	request := decoded[client.ChatRequest](t, `{"model":"agent/agt_writer","messages":[{"role":"user","content":"Write."}]}`)

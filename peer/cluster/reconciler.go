@@ -28,8 +28,8 @@ type Log interface {
 
 // ReconcilerOptions configure a Reconciler.
 type ReconcilerOptions struct {
-	// Stable is how long a member must have kept up with the log before it gets a vote. Dead is how
-	// long a voter may fail to keep up before a stable non-voter replaces it.
+	// Stable is how long a member must have kept up with the log before it gets a vote, once there are
+	// three voters. Dead is how long a voter may fail to keep up before a stable non-voter replaces it.
 	Stable, Dead time.Duration
 	// Now returns the time by which Dead is measured. It stands still while this process is stopped (package running).
 	Now func() time.Time
@@ -68,22 +68,16 @@ func (r *Reconciler) Wake() { r.task.Wake() }
 const (
 	checkInterval = 250 * time.Millisecond
 	idleInterval  = 5 * time.Second
+	// afterChange is the pause after a change, in which a new member of a small store catches up.
+	afterChange = 50 * time.Millisecond
 	// lowRoom is the disk space above its floor that a member could use up within idleInterval.
 	lowRoom = 1 << 30
 )
 
+// pass makes at most one change, and returns the time until the next check.
 func (r *Reconciler) pass(ctx context.Context) (time.Duration, error) {
-	more, err := r.step(ctx)
-	if more {
-		return checkInterval, err
-	}
-	return idleInterval, err
-}
-
-// step makes at most one change. more says that another check is due soon.
-func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 	if t, ok := r.m.o.Members.TransferRequest(); ok {
-		return true, r.transfer(ctx, t.To)
+		return checkInterval, r.transfer(ctx, t.To)
 	}
 	u := r.m.o.Members.Upgrade()
 	pending := u.InUse >= feature.Floor && u.Supported > u.InUse // below the floor, FloorRaiser decides
@@ -97,10 +91,13 @@ func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 	}
 	v := r.view(ctx)
 	c := v.plan()
-	if c.kind == changeNone {
-		return v.waiting() || v.lowOnRoom || v.excluded, nil
+	switch {
+	case c.kind != changeNone:
+		return afterChange, r.apply(ctx, c)
+	case v.waiting() || v.lowOnRoom || v.excluded:
+		return checkInterval, nil
 	}
-	return true, r.apply(ctx, c)
+	return idleInterval, nil
 }
 
 // transfer transfers leadership to the member with that stack id, or to any if it is "".
@@ -146,6 +143,12 @@ func (r *Reconciler) view(ctx context.Context) *view {
 	v.servers = r.m.o.Log.Configuration() // after the probes, which may take seconds
 	v.excluded = r.m.o.Status().Setup.Excluded()
 	followers, now := r.m.o.Log.Followers(), r.o.Now()
+
+	stableAfter := r.o.Stable
+	if len(votersOf(v.servers)) < 3 { // until then the cluster survives no failure, so waiting is the greater risk
+		stableAfter = 0
+	}
+
 	for _, s := range v.servers {
 		if s.ID == v.self {
 			v.health[s.ID] = health{healthy: true, stable: true, full: r.m.o.Status().DiskFull}
@@ -160,7 +163,7 @@ func (r *Reconciler) view(ctx context.Context) *view {
 			healthy: healthy,
 			mayLead: healthy && st.Ready && st.Unmet["node"] == "",
 			full:    healthy && st.DiskFull,
-			stable:  healthy && keptUp >= r.o.Stable && !st.DiskFull,
+			stable:  healthy && keptUp >= stableAfter && !st.DiskFull,
 			dead:    since(r.unhealthy, s.ID, !healthy, now) >= r.o.Dead,
 		}
 	}

@@ -22,6 +22,7 @@ type commitNotifier struct {
 	s       *Store
 	ctx     context.Context // of the leadership
 	term    uint64
+	index   uint64 // of the latest notification
 	workers map[raft.ServerID]*notifyWorker
 }
 
@@ -39,8 +40,13 @@ func newCommitNotifier(ctx context.Context, s *Store, term uint64) *commitNotifi
 	return &commitNotifier{s: s, ctx: ctx, term: term, workers: make(map[raft.ServerID]*notifyWorker)}
 }
 
-// notify tells the followers that index is committed.
+// notify tells the followers that index is committed, unless they have been told.
 func (n *commitNotifier) notify(index uint64) {
+	if index <= n.index {
+		return
+	}
+	n.index = index
+
 	for _, server := range n.s.servers() {
 		if server.ID == raft.ServerID(n.s.o.ServerID) {
 			continue

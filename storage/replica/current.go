@@ -111,7 +111,7 @@ func (s *Store) holdsLease() bool {
 		return false
 	}
 
-	since := time.Now().Add(-s.o.timeouts().heartbeat)
+	since := time.Now().Add(-s.o.timeouts().silence)
 	balance := 0
 	for _, server := range s.servers() {
 		if server.Suffrage == raft.Voter {

@@ -71,7 +71,7 @@ func (s *Store) LastIndex() uint64 { return s.raft.LastIndex() }
 // Patient sets raft timeouts that do not expire just because the machine is busy.
 func (o *Options) Patient() {
 	const long = 30 * time.Second
-	o.times = &timeouts{heartbeat: long, election: long, lease: long, commit: 20 * time.Millisecond}
+	o.times = &timeouts{heartbeat: long, election: long, lease: long, commit: 20 * time.Millisecond, silence: long}
 }
 
 // TransferUnchecked transfers leadership to id without first checking that it responds, which Store.Transfer always does.
@@ -183,3 +183,6 @@ func (s *Store) Waiting() int {
 
 	return len(s.queue.proposals) + len(s.queue.urgent) + len(s.leader.waiting)
 }
+
+// HoldsLease reports whether this member may answer an index query.
+func (s *Store) HoldsLease() bool { return s.holdsLease() }

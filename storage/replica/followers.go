@@ -13,7 +13,7 @@ import (
 const (
 	// maxRound is the longest replication round of a follower that keeps up. A round ends when the
 	// follower has acknowledged all entries that the leader had when the round began; see section
-	// 4.2.1 of Ongaro's dissertation. Without new entries, raft's empty appends end the rounds.
+	// 4.2.1 of Ongaro's dissertation. Without new entries, heartbeats end the rounds.
 	maxRound = time.Second
 	// stallTimeout is how long a copy of the state may stand still before it is abandoned, and how
 	// long the log is retained for a follower that has stopped catching up.
@@ -44,7 +44,8 @@ type follower struct {
 	began  time.Time // start of the current round
 	steady time.Time // start of the present series of short rounds; zero before the first round's end
 
-	contacted time.Time // when the latest message was sent that it has answered in this term
+	contacted time.Time     // when the latest message was sent that it has accepted in this term
+	roundTrip time.Duration // of the latest heartbeat; 0 if that has failed
 
 	// A follower is catching up from its first response in a term, and from the start of a copy, until
 	// it completes a short round. Meanwhile the log is retained for it.
@@ -74,13 +75,26 @@ func (fs *followers) get(id raft.ServerID, term, lastIndex uint64) *follower {
 	return f
 }
 
-// contactedSince reports whether a follower has answered a message of term that was sent after since.
+// contactedSince reports whether a follower has accepted a message of term that was sent after since.
 func (fs *followers) contactedSince(id raft.ServerID, term uint64, since time.Time) bool {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 
 	f := fs.all[id]
 	return f != nil && f.term == term && f.contacted.After(since)
+}
+
+// slowestAnswer returns the longest time that a follower took for its latest heartbeat of term.
+func (fs *followers) slowestAnswer(term uint64) (slowest time.Duration) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+
+	for _, f := range fs.all {
+		if f.term == term {
+			slowest = max(slowest, f.roundTrip)
+		}
+	}
+	return slowest
 }
 
 // responded records a response to anything but a heartbeat.
@@ -207,13 +221,19 @@ func (t trackedTransport) appendOnce(
 	sent := time.Now()
 	err := t.networkTransport.AppendEntries(id, target, req, resp)
 	t.update(id, req.Term, func(f *follower, lastIndex uint64) {
-		if err == nil && resp.Term <= req.Term && sent.After(f.contacted) {
+		accepted := err == nil && resp.Success // only then does the follower restart its timer
+		if accepted && sent.After(f.contacted) {
 			f.contacted = sent
+		}
+		if index == 0 {
+			f.roundTrip = pick(accepted, time.Since(sent), 0)
 		}
 
 		switch {
 		case index == 0 && err == nil && !f.located: // it may be busy with a copy from the former leader
 			f.catchingUp, f.failing = true, time.Time{}
+		case index == 0 && accepted && f.match >= f.target:
+			f.acknowledged(f.match, lastIndex)
 		case index == 0:
 		case err != nil:
 			f.failed()

@@ -69,6 +69,11 @@ type Options struct {
 	// that nothing goes on with a time from before the check. Optional.
 	CheckClock func(term uint64) (steps uint64, err error)
 
+	// Upgraded reports from the state whether every member that may lead has the lease of this release,
+	// which is half as long as that of Preview 9. Only then does a follower halve its election timeout.
+	// nil means never. It must not block.
+	Upgraded func(storage.Reader) bool
+
 	// Fast shortens raft's timeouts to about a third, for tests and demonstrations.
 	Fast bool
 	// RequestTimeout bounds how long a command or a linearizable read is retried without a response from any leader; default 10 s,
@@ -192,14 +197,24 @@ func pick[T any](first bool, a, b T) T {
 // timeouts are raft's timeouts.
 type timeouts struct {
 	heartbeat, election, lease, commit time.Duration
+
+	// silence is the least time for which any follower waits for its leader, and so the length of the
+	// lease of index queries. Followers wait for heartbeat instead until Options.Upgraded.
+	silence time.Duration
 }
+
+// relaxed is raft's own timeout while no election is due. It is longer than any that electionTimer sets.
+func (t timeouts) relaxed() time.Duration { return t.heartbeat + time.Millisecond }
 
 func (o Options) timeouts() timeouts {
 	if o.times != nil {
 		return *o.times
 	}
 	if o.Fast {
-		return timeouts{300 * time.Millisecond, 300 * time.Millisecond, 150 * time.Millisecond, 20 * time.Millisecond}
+		const short = 300 * time.Millisecond
+		return timeouts{heartbeat: short, election: short, lease: short / 2, commit: short, silence: short}
 	}
-	return timeouts{time.Second, time.Second, 500 * time.Millisecond, 50 * time.Millisecond}
+
+	const long = time.Second
+	return timeouts{heartbeat: long, election: long, lease: long / 2, commit: long, silence: long / 2}
 }

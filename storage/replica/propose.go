@@ -35,6 +35,7 @@ func (s *Store) Acknowledged() uint64 { return s.returned.Load() }
 // propose sends a command or a read barrier to the leader, and retries while the outcome is unknown.
 func (s *Store) propose(ctx context.Context, cmd storage.Command, readBarrier bool) (outcome, error) {
 	var timeout <-chan time.Time // set after the first failure
+	pauses := 0                  // since the last change of the leader
 	for try := 0; ; try++ {
 		var changed <-chan struct{}
 		if try > 0 {
@@ -61,7 +62,9 @@ func (s *Store) propose(ctx context.Context, cmd storage.Command, readBarrier bo
 		}
 		select {
 		case <-changed:
-		case <-time.After(retry.Backoff(10*time.Millisecond, 250*time.Millisecond, try)):
+			pauses = 0 // a new leader takes commands a moment after it is known
+		case <-time.After(retry.Backoff(10*time.Millisecond, 250*time.Millisecond, pauses)):
+			pauses++
 		case <-timeout:
 			return outcome{}, errQuorum(nil)
 		case <-s.stop:

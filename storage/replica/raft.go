@@ -33,9 +33,8 @@ func (s *Store) raftConfig(hc hclog.Logger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(s.o.ServerID)
 	c.Logger = hc
-	// One millisecond longer than intended: shortening them later makes a lone voter start an election at once.
-	c.HeartbeatTimeout = t.heartbeat + time.Millisecond
-	c.ElectionTimeout = t.election + time.Millisecond
+	c.HeartbeatTimeout = t.relaxed()
+	c.ElectionTimeout = t.relaxed()
 	c.LeaderLeaseTimeout, c.CommitTimeout = t.lease, t.commit
 	c.MaxAppendEntries = 32
 	c.TrailingLogs = 1 << 62 // Store.truncate does that
@@ -73,11 +72,8 @@ func (s *Store) startRaft() error {
 		return err
 	}
 	s.raft = r
-	if s.alone() {
-		t := s.o.timeouts()
-		rc := r.ReloadableConfig()
-		rc.HeartbeatTimeout, rc.ElectionTimeout = t.heartbeat, t.election
-		return r.ReloadConfig(rc)
+	if s.alone() { // it starts its election at once
+		s.setRaftTimeouts(s.o.timeouts().heartbeat, s.o.timeouts().election)
 	}
 	return nil
 }

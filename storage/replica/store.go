@@ -174,6 +174,7 @@ func (s *Store) Start(ctx context.Context) error {
 	s.started.Store(true)
 	s.background.Go(s.monitorLeadership)
 	s.background.Go(s.observe)
+	s.background.Go((&electionTimer{s: s}).run)
 	s.background.Go(s.catchUpLoop)
 	s.background.Go(s.snapshotLoop)
 	s.background.Go(s.reclaimLoop)

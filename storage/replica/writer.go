@@ -49,6 +49,7 @@ func (l *leadership) run(leads <-chan bool) error {
 		}
 		l.proposals = l.s.queue.urgentFirst(l.proposals)
 		if len(l.proposals) == 0 {
+			l.commits.notify(l.s.raft.CommitIndex()) // it may be of a barrier, or of a change of the members
 			select {
 			case <-l.s.queue.wake:
 			case <-leads:
