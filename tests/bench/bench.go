@@ -18,6 +18,7 @@ type bench struct {
 	watchers int
 	idle     int
 	size     int
+	clients  int
 	json     string
 	profile  string
 	only     string
@@ -69,6 +70,7 @@ func (b *bench) measures() []measure {
 		{"history", b.history, false},
 		{"create3", b.createThree, true},
 		{"runs3", b.completeThree, true},
+		{"cluster", b.clusterBasics, false},
 		{"loop", b.toolLoop, false},
 		{"streaming", b.streamingRuns, false},
 		{"slow", b.slowCalls, false},
@@ -101,7 +103,12 @@ func (b *bench) measures() []measure {
 
 // onRequest returns the measures that run only if -only names them.
 func (b *bench) onRequest() []measure {
-	return []measure{{"aged", b.aged, false}, {"overload", b.overload, false}}
+	return []measure{
+		{"aged", b.aged, false},
+		{"overload", b.overload, false},
+		{"elections", b.electionsUnderLoad, false},
+		{"elections-link", b.electionsOnSlowLink, false},
+	}
 }
 
 // chosen returns the benchmarks selected by -only, or the default ones.

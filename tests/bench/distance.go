@@ -27,6 +27,16 @@ func (b *bench) distant() {
 	b.table.add("80 ms link: request → the executor's first event, p50", "ms", first, trip, "round trip")
 }
 
+// delayedLink returns an address that leads to addr, with a delay in each direction.
+func (b *bench) delayedLink(addr string, delay time.Duration) string {
+	link, err := net.Listen("tcp", "127.0.0.1:0")
+	b.check(err)
+	b.stage.Cleanup(func() { _ = link.Close() })
+
+	go relayDelayed(link, addr, delay)
+	return link.Addr().String()
+}
+
 // relayDelayed passes the listener's connections to addr until it is closed, and delays each direction.
 func relayDelayed(l net.Listener, addr string, delay time.Duration) {
 	for {

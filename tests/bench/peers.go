@@ -25,18 +25,10 @@ const (
 // isolate installs the other systems, and then runs this program again in a network namespace that has
 // only loopback, so that none of them can reach anything else.
 func (b *bench) isolate() {
-	root, err := harness.Root()
-	b.check(err)
-	source, dir := filepath.Join(root, "tests", "bench", "peers"), b.stage.TempDir()
-	for _, name := range []string{"package.json", "package-lock.json", "restate.mjs"} {
-		text, err := os.ReadFile(filepath.Join(source, name))
-		b.check(err)
-		b.check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
+	dir := b.stage.TempDir()
+	if b.only != "cluster" { // it needs only etcd, which the machine has to have
+		b.installPeers(dir)
 	}
-	b.command(dir, "npm", "ci", "--silent", "--ignore-scripts")
-	b.command(filepath.Join(source, "dbos"), "go", "build", "-o", filepath.Join(dir, "dbos"), ".")
-	b.liteLLMProgram()
-	b.command(root, "go", "mod", "download") // some measures compile tests, whose modules a build doesn't fetch
 
 	env := []string{envPeers + "=" + dir, harness.EnvBinary + "=" + b.binaryOf("")}
 	if b.base != "" {
@@ -47,6 +39,23 @@ func (b *bench) isolate() {
 	if err := cmd.Run(); err != nil {
 		b.stage.Fatalf("measure in a network namespace, which needs root: %v", err)
 	}
+}
+
+func (b *bench) installPeers(dir string) {
+	root, err := harness.Root()
+	b.check(err)
+
+	source := filepath.Join(root, "tests", "bench", "peers")
+	for _, name := range []string{"package.json", "package-lock.json", "restate.mjs"} {
+		text, err := os.ReadFile(filepath.Join(source, name))
+		b.check(err)
+		b.check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
+	}
+
+	b.command(dir, "npm", "ci", "--silent", "--ignore-scripts")
+	b.command(filepath.Join(source, "dbos"), "go", "build", "-o", filepath.Join(dir, "dbos"), ".")
+	b.liteLLMProgram()
+	b.command(root, "go", "mod", "download") // some measures compile tests, whose modules a build doesn't fetch
 }
 
 func (b *bench) command(dir string, argv ...string) {
@@ -89,28 +98,37 @@ func (b *bench) freeAddress() (addr, port string) {
 	return "127.0.0.1:" + strconv.Itoa(n), strconv.Itoa(n)
 }
 
-// startPeer starts a program with a clean environment, waits until it listens at addr, and returns the
-// function that stops it.
-func (b *bench) startPeer(addr string, env []string, argv ...string) (stop func()) {
+// launchPeer starts a program with a clean environment, and returns it with the function that stops it.
+// Its output is in the file "output" of its working directory.
+func (b *bench) launchPeer(env []string, argv ...string) (cmd *exec.Cmd, stop func()) {
 	home := b.stage.TempDir()
 	log, err := os.Create(filepath.Join(home, "output"))
 	b.check(err)
 	defer log.Close()
-	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd = exec.Command(argv[0], argv[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, log, log
 	cmd.Env = append(env, "HOME="+home, "DO_NOT_TRACK=1", "NODE_ENV=production")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	b.check(cmd.Start())
 	stop = sync.OnceFunc(func() {
+		if cmd.ProcessState != nil { // it has ended, and its process id may be another's
+			return
+		}
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with its workers
 		_ = cmd.Wait()
 	})
 	b.stage.Cleanup(stop)
+	return cmd, stop
+}
+
+// startPeer is launchPeer, and waits until the program listens at addr.
+func (b *bench) startPeer(addr string, env []string, argv ...string) (stop func()) {
+	cmd, stop := b.launchPeer(env, argv...)
 	if !harness.Poll(2*time.Minute, 100*time.Millisecond, func() bool {
 		c, err := net.Dial("tcp", addr)
 		return err == nil && c.Close() == nil
 	}) {
-		text, _ := os.ReadFile(log.Name())
+		text, _ := os.ReadFile(filepath.Join(cmd.Dir, "output"))
 		b.stage.Fatalf("%s does not listen at %s:\n%s", argv[0], addr, text)
 	}
 	return stop

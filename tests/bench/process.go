@@ -84,17 +84,19 @@ func (b *bench) load(o order) (r result) {
 
 // costing executes o and also returns the CPU time in ms that pids used per counted operation.
 func (b *bench) costing(o order, pids ...int) (r result, each float64) {
-	used := func() (sum time.Duration) {
-		for _, pid := range pids {
-			d, err := harness.CPU(pid)
-			b.check(err)
-			sum += d
-		}
-		return sum
-	}
-	before := used()
+	before := b.usedCPU(pids)
 	r = b.load(o)
-	return r, ms(used()-before) / float64(r.Count)
+	return r, ms(b.usedCPU(pids)-before) / float64(r.Count)
+}
+
+// usedCPU returns the CPU time that the processes have used so far.
+func (b *bench) usedCPU(pids []int) (sum time.Duration) {
+	for _, pid := range pids {
+		d, err := harness.CPU(pid)
+		b.check(err)
+		sum += d
+	}
+	return sum
 }
 
 func (b *bench) fdatasync(dir string) time.Duration {
