@@ -39,7 +39,8 @@ type followers struct {
 
 type follower struct {
 	term   uint64
-	match  uint64    // last entry that it is known to have
+	match  uint64    // last entry that it is known to have, or will have after its copy
+	stored uint64    // last entry that it has acknowledged; 0 from the start of a copy
 	target uint64    // entry that ends the current round
 	began  time.Time // start of the current round
 	steady time.Time // start of the present series of short rounds; zero before the first round's end
@@ -110,6 +111,7 @@ func (f *follower) failed() {
 
 // acknowledged records that the follower has all entries up to index, while the log ends at lastIndex.
 func (f *follower) acknowledged(index, lastIndex uint64) {
+	f.stored = max(f.stored, index)
 	if index > f.match || index >= f.target {
 		f.match, f.failing = max(f.match, index), time.Time{}
 		if !f.copy.active() {
@@ -232,8 +234,8 @@ func (t trackedTransport) appendOnce(
 		switch {
 		case index == 0 && err == nil && !f.located: // it may be busy with a copy from the former leader
 			f.catchingUp, f.failing = true, time.Time{}
-		case index == 0 && accepted && f.match >= f.target:
-			f.acknowledged(f.match, lastIndex)
+		case index == 0 && accepted && f.stored >= f.target:
+			f.acknowledged(f.stored, lastIndex)
 		case index == 0:
 		case err != nil:
 			f.failed()

@@ -211,10 +211,8 @@ func (o Options) timeouts() timeouts {
 		return *o.times
 	}
 	if o.Fast {
-		const short = 300 * time.Millisecond
-		return timeouts{heartbeat: short, election: short, lease: short / 2, commit: short, silence: short}
+		const third = 300 * time.Millisecond
+		return timeouts{third, third, third / 2, third, third}
 	}
-
-	const long = time.Second
-	return timeouts{heartbeat: long, election: long, lease: long / 2, commit: long, silence: long / 2}
+	return timeouts{time.Second, time.Second, 500 * time.Millisecond, time.Second, 500 * time.Millisecond}
 }

@@ -93,6 +93,7 @@ func (t trackedTransport) InstallSnapshot(
 	t.update(id, req.Term, func(f *follower, _ uint64) {
 		c.previous = f.copy.failure()
 		f.copy, f.match, f.located = c, c.index, true
+		f.stored = 0
 	})
 	err := t.s.checkMemberRoom(string(id), req.Size)
 	if err == nil {
