@@ -103,6 +103,10 @@ func TestQueries(t *testing.T) {
 	if out := d.CLI(t, "backup", "targets", "put", "nightly", "--dir", t.TempDir()); out.Code != 0 {
 		t.Fatalf("backup: %+v", out)
 	}
+	// The metric of blocked targets is absent without one.
+	if out := d.CLI(t, "routes", "put", "rte_blocked", "--agent", "agt_elsewhere", "--to", "unpaired"); out.Code != 0 {
+		t.Fatalf("route: %+v", out)
+	}
 	var nodes []string
 	for _, o := range d.Access.Organizations {
 		for _, n := range o.Nodes {
