@@ -383,7 +383,7 @@ func (n *Node) openForwarding() {
 		StackID:     n.dir.id.StackID,
 		Deltas:      w.hub.Delta,
 		Now:         w.running.Now,
-		CheckClock:  n.checkClock,
+		Time:        w.clock.Time,
 		Observer:    w.metrics,
 		Logger:      n.log.Named("forward"),
 	})

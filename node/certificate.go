@@ -22,7 +22,7 @@ func (n *Node) syncCertificate(ctx context.Context) error {
 	if record.ID == "" { // this node's copy of the store doesn't have it yet
 		return nil
 	}
-	if n.checkClock(ctx) != nil { // by a wrong clock, every certificate may be due
+	if _, wrong := n.w.clock.Time(); wrong { // by a wrong clock, every certificate may be due
 		return nil
 	}
 

@@ -158,7 +158,7 @@ func (n *Node) updateIntake() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	paused := n.draining.Load() || n.drained.Load() || !e.eligible() || n.clockIsWrong()
+	paused := n.draining.Load() || n.drained.Load() || !e.eligible() || n.w.clock.Verdict().Contradicted()
 	if paused == e.paused {
 		return
 	}

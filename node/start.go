@@ -239,7 +239,9 @@ func (n *Node) prepare(context.Context) error {
 
 func (n *Node) openTenancy(context.Context) error {
 	w := &n.w
-	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: w.commands.issuers, Outbound: n.outboundForReads(), Logger: n.log.Named("issuers")})
+	w.issuers = oidc.New(oidc.Options{
+		Store: w.store, Commands: w.commands.issuers, Outbound: n.outboundForReads(), Now: n.clusterTime, Logger: n.log.Named("issuers"),
+	})
 	n.down.close("issuers", w.issuers.Close)
 	w.metrics.Total("issuer_fetches_total", "Successful fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.Total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })

@@ -13,7 +13,6 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/toolseal"
 	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/peer/clock"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
@@ -48,12 +47,13 @@ func (n *Node) openStore(ctx context.Context) error {
 		Dir: n.dir.Store(), ServerID: who.ServerID, ClusterID: who.ClusterID, Registry: n.w.commands.registry,
 		Bootstrap: !there && !who.Joined, Stream: n.cluster.transport.Stream(), Forward: &n.cluster, Fast: n.o.Timing == "fast", DiskFloorBytes: int64(n.o.DiskFloor), Logger: n.log,
 		ReserveBytes: int64(n.o.DiskFloor / 2), Essential: essential,
-		Admit:      n.admitCommand,
-		Urgent:     func(kind string) bool { return kind == queue.RenewCommand },
-		HasRoom:    func(serverID string) bool { return n.cluster.membership.HasRoom(serverID) }, // opened before the store starts
-		Room:       func(serverID string) (int64, bool) { return n.cluster.membership.Room(serverID) },
-		OthersFull: func() bool { return n.cluster.membership.OthersFull() },
-		Fatal:      n.exitOnStoreFailure, OpenFiles: n.w.descriptors.perEngine,
+		Admit:         n.admitCommand,
+		Urgent:        func(kind string) bool { return kind == queue.RenewCommand },
+		HasRoom:       func(serverID string) bool { return n.cluster.membership.HasRoom(serverID) }, // opened before the store starts
+		Room:          func(serverID string) (int64, bool) { return n.cluster.membership.Room(serverID) },
+		HasWrongClock: func(serverID string) bool { return n.cluster.membership.HasWrongClock(serverID) },
+		OthersFull:    func() bool { return n.cluster.membership.OthersFull() },
+		Fatal:         n.exitOnStoreFailure, OpenFiles: n.w.descriptors.perEngine,
 		ScrubAfter:   []string{tenancy.DeletionKeys, toolseal.DoneKey},
 		ScrubIgnores: tenancy.IsPendingDeletion,
 		ScrubScope:   scrubScope, ScrubUnfinished: stillDeletes,
@@ -65,7 +65,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	n.w.clock = clock.New(clock.Options{ServerID: who.ServerID, LastStored: store.LastWritten(), Logger: n.log.Named("clock")})
+	n.w.clock = n.newClockGuard(ctx, store)
 	n.w.store = n.monitor(store)
 	n.w.replica = store
 	n.down.push("store", func(context.Context) error { return store.Close() })

@@ -44,6 +44,9 @@ type Options struct {
 	ServerID string
 	// LastStored is the time of the latest write before this start, or zero.
 	LastStored time.Time
+	// SaveLeap stores the last time before a leap of the clock, so that a restart doesn't end the
+	// postponement: LastStored has to be that time until SaveLeap gets the zero time. Optional.
+	SaveLeap func(before time.Time)
 	// Now reads the clocks; nil means the machine's.
 	Now    func() Moment
 	Logger *zap.Logger
@@ -62,19 +65,24 @@ type Guard struct {
 	verdict  Verdict
 	decided  chan struct{} // closed when the verdict is not Unchecked
 	last     Moment        // of the latest use
-	steps    uint64
+	steps    uint64        // that have put the clock in question
 
 	asked     bool   // a round of requests has begun and ended since the latest step
 	askedTerm uint64 // the raft term at the beginning of that round
 	wantRound bool
 
-	leapEnds   time.Duration // the monotonic time at which the postponement after a leap ends
+	leapFrom   time.Time     // the last time before a leap; zero unless its postponement lasts
+	leapEnds   time.Duration // the monotonic time at which the postponement ends
 	leapLogged bool
+	leapSaved  bool
 }
 
 // New returns a Guard whose verdict is Unchecked until Watch runs.
 func New(o Options) *Guard {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
+	if o.SaveLeap == nil {
+		o.SaveLeap = func(time.Time) {}
+	}
 	if o.Now == nil {
 		began := time.Now()
 		o.Now = func() Moment {
@@ -85,10 +93,10 @@ func New(o Options) *Guard {
 
 	g := &Guard{
 		o: o, wake: make(chan struct{}, 1), readings: make(map[string]reading), decided: make(chan struct{}),
-		last: o.Now(), wantRound: true,
+		last: o.Now(), wantRound: true, leapSaved: true, // an earlier process may have saved one
 	}
 	if !o.LastStored.IsZero() {
-		g.noteLeap(g.last.Wall.Sub(o.LastStored))
+		g.noteLeap(o.LastStored)
 	}
 	return g
 }
@@ -184,10 +192,13 @@ func (g *Guard) Time() (now time.Time, wrong bool) {
 	defer cancel()
 
 	verdict = g.Await(ctx)
-	return time.Now().Add(-verdict.Ahead), verdict.State == Wrong
+	return time.Now().Add(-verdict.Ahead), verdict.Contradicted()
 }
 
-var errUnchecked = errors.New("clock: the voters' clocks are being read")
+var (
+	errUnchecked    = errors.New("clock: the voters' clocks are being read")
+	errContradicted = errors.New("clock: most voters have another time")
+)
 
 // MayLead returns an error unless this member may give its time to commands as the leader of a term.
 // steps counts the steps of the clock. Without a majority's agreement, the voters must have been
@@ -198,9 +209,9 @@ func (g *Guard) MayLead(term uint64) (steps uint64, err error) {
 
 	g.observe()
 	switch state := g.verdict.State; {
-	case state == Wrong:
+	case g.verdict.Contradicted():
 		retry.Signal(g.wake)
-		return g.steps, g.verdict.Err()
+		return g.steps, errContradicted
 	case state == Unchecked, state == Undecided && g.askedTerm != term:
 		g.requestRound()
 		return g.steps, errUnchecked
@@ -220,7 +231,7 @@ func (g *Guard) PostponesDeletions() bool {
 	if g.verdict.State != Agreed {
 		return true
 	}
-	if len(g.voters) > 1 || now.Monotonic >= g.leapEnds {
+	if len(g.voters) > 1 || g.leapFrom.IsZero() {
 		return false
 	}
 
@@ -238,24 +249,42 @@ func (g *Guard) observe() Moment {
 	step := now.stepSince(g.last)
 	g.last = now
 
-	if step.Abs() > smallStep {
-		g.steps++
-		g.asked = false
-		g.noteLeap(step)
-		g.review()
-		g.requestRound()
+	if now.Monotonic >= g.leapEnds {
+		g.leapFrom = time.Time{}
 	}
+	if step.Abs() <= smallStep {
+		return now
+	}
+
+	g.asked = false
+	g.noteLeap(cmp.Or(g.leapFrom, now.Wall.Add(-step)))
+	g.review()
+	if g.verdict.State != Agreed || !Agree(step) {
+		g.steps++
+	}
+	g.requestRound()
 	return now
 }
 
-// noteLeap begins the postponement after a leap forward, and ends it after a leap back.
-func (g *Guard) noteLeap(by time.Duration) {
+// noteLeap begins a postponement if the clock is more than a day ahead of an earlier time, and ends it otherwise.
+func (g *Guard) noteLeap(before time.Time) {
 	switch {
-	case by > day:
+	case g.last.Wall.Sub(before) <= day:
+		g.leapFrom = time.Time{}
+	case g.leapFrom.IsZero():
+		g.leapFrom = before
 		g.leapEnds = g.last.Monotonic + postponement
 		g.leapLogged = false
-	case by < -day:
-		g.leapEnds = 0
+		g.leapSaved = true
+		g.o.SaveLeap(before) // before any command has the new time
+	}
+}
+
+// forgetLeap removes the saved time of a leap whose postponement is over. The caller holds g.mu.
+func (g *Guard) forgetLeap() {
+	if g.leapSaved && g.leapFrom.IsZero() {
+		g.leapSaved = false
+		g.o.SaveLeap(time.Time{})
 	}
 }
 
@@ -267,8 +296,9 @@ func (g *Guard) requestRound() {
 // review brings the verdict up to date with the readings. The caller holds g.mu.
 func (g *Guard) review() {
 	verdict := judge(g.witnesses(), len(g.voters))
-	if verdict.State == Undecided && !g.asked {
-		verdict.State = Unchecked
+	unproven := verdict.State == Undecided || verdict.State == Doubted
+	if unproven && !g.asked {
+		verdict = Verdict{State: Unchecked}
 	}
 
 	before := g.verdict.State
@@ -293,9 +323,9 @@ func (g *Guard) witnesses() (witnesses []witness) {
 
 		switch {
 		case serverID == g.o.ServerID:
-			witnesses = append(witnesses, witness{serverID: serverID, fresh: true})
+			witnesses = append(witnesses, witness{fresh: true})
 		case known:
-			witnesses = append(witnesses, witness{serverID: serverID, ahead: r.ahead - step, fresh: step.Abs() <= smallStep})
+			witnesses = append(witnesses, witness{ahead: r.ahead - step, fresh: step.Abs() <= smallStep})
 		}
 	}
 	return witnesses

@@ -55,7 +55,10 @@ func newWorld(t *testing.T, delay time.Duration, offsets ...time.Duration) *worl
 	ctx, cancel := context.WithCancel(t.Context())
 	w.stop = cancel
 	for _, m := range w.members {
-		changed := func() { w.change(func() { m.wasWrong = true }) }
+		changed := func() {
+			wrong := m.guard.Verdict().State == clock.Wrong
+			w.change(func() { m.wasWrong = m.wasWrong || wrong })
+		}
 		w.running.Go(func() { m.guard.Watch(ctx, m, changed) })
 	}
 
@@ -101,7 +104,7 @@ func (m *member) Voters() (serverIDs []string, term uint64) {
 	return serverIDs, 1
 }
 
-func (m *member) HandOver(context.Context, []string) {}
+func (m *member) HandOver(context.Context) {}
 
 func (m *member) ReadClocks(ctx context.Context) {
 	var requests sync.WaitGroup
@@ -215,19 +218,24 @@ func TestGuard_OthersStep(t *testing.T) {
 }
 
 // TestGuard_Innocent has a slow link, small offsets, and a machine that is suspended and cut off.
-// No member may ever be out of service, and an idle cluster sends no requests for its clocks.
+// No member may ever be blamed, a small step interrupts no leader, and an idle cluster sends no requests for its clocks.
 func TestGuard_Innocent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1400*time.Millisecond, 0, 2*time.Second, -2*time.Second)
 		defer w.close()
 		m := w.members[0]
 
+		w.change(func() { m.ahead += 2 * time.Second })
+		if steps, err := m.guard.MayLead(1); steps != 0 || err != nil {
+			t.Errorf("got %d steps and the error %v after a step of 2 s, want neither", steps, err)
+		}
+
 		w.change(func() {
 			m.suspended = time.Hour
 			m.down = true
 		})
 		w.pass(time.Minute)
-		w.want(clock.Undecided, clock.Agreed, clock.Agreed)
+		w.want(clock.Doubted, clock.Agreed, clock.Agreed)
 
 		w.change(func() { m.down = false })
 		w.pass(time.Minute)

@@ -24,6 +24,9 @@ const (
 	Agreed
 	// Undecided means that no majority is known to agree on any time.
 	Undecided
+	// Doubted means that the clock has stepped away from the majority's, and no voter has answered
+	// since. The machine may only have been suspended, so the member is not blamed, but does no work.
+	Doubted
 	// Wrong means that a majority of the voters agrees on another time.
 	Wrong
 )
@@ -31,11 +34,12 @@ const (
 // Verdict is the result of comparing a member's clock with those of the voters.
 type Verdict struct {
 	State State
-	// Ahead is how far a Wrong clock is ahead of the majority's.
+	// Ahead is how far a Wrong or Doubted clock is ahead of the majority's.
 	Ahead time.Duration
-	// Majority are the server ids of the voters that contradict a Wrong clock.
-	Majority []string
 }
+
+// Contradicted reports whether the member must neither lead nor work on runs.
+func (v Verdict) Contradicted() bool { return v.State == Wrong || v.State == Doubted }
 
 // Err returns why the member must not serve, or nil.
 func (v Verdict) Err() error {
@@ -72,7 +76,6 @@ const day = 24 * time.Hour
 
 // witness is a voter's clock as this member knows it.
 type witness struct {
-	serverID string
 	// ahead is how far the voter's clock is ahead of this member's now.
 	ahead time.Duration
 	// fresh says that this member's clock has not stepped since the reading. An older reading alone
@@ -91,21 +94,19 @@ func judge(witnesses []witness, voters int) Verdict {
 
 	// All pairs of the majority have to agree. Each of its members then has the verdict Agreed, so
 	// only a minority can be Wrong.
+	verdict := Verdict{State: Undecided}
 	for _, earliest := range witnesses {
 		outside := func(w witness) bool { return w.ahead < earliest.ahead || w.ahead-earliest.ahead > Limit }
 		majority := slices.DeleteFunc(slices.Clone(witnesses), outside)
-
-		accuser := slices.IndexFunc(majority, func(w witness) bool { return w.fresh && disagrees(w) })
-		if len(majority) < quorum || accuser < 0 {
+		if len(majority) < quorum {
 			continue
 		}
 
-		verdict := Verdict{State: Wrong, Ahead: -majority[accuser].ahead}
-		for _, w := range majority {
-			verdict.Majority = append(verdict.Majority, w.serverID)
+		if i := slices.IndexFunc(majority, func(w witness) bool { return w.fresh && disagrees(w) }); i >= 0 {
+			return Verdict{State: Wrong, Ahead: -majority[i].ahead}
 		}
-		return verdict
+		verdict = Verdict{State: Doubted, Ahead: -earliest.ahead}
 	}
 
-	return Verdict{State: Undecided}
+	return verdict
 }

@@ -24,17 +24,17 @@ type Cluster interface {
 	Voters() (serverIDs []string, term uint64)
 	// ReadClocks asks the other members for their time, and passes each answer to Guard.Record.
 	ReadClocks(ctx context.Context)
-	// HandOver transfers the leadership to one of the voters, if this member leads.
-	HandOver(ctx context.Context, serverIDs []string)
+	// HandOver transfers the leadership to a voter whose clock is right, if this member leads.
+	HandOver(ctx context.Context)
 }
 
-// Watch keeps the verdict current until ctx ends. It calls changed when the clock has become wrong or right.
+// Watch keeps the verdict current until ctx ends. It calls changed when Verdict.Contradicted has changed.
 func (g *Guard) Watch(ctx context.Context, c Cluster, changed func()) {
 	var rounds sync.WaitGroup
 	defer rounds.Wait()
 
 	var latest *round
-	wrong := false
+	var before Verdict
 	for {
 		verdict, next := g.turn(c, latest)
 		if next != nil {
@@ -45,13 +45,15 @@ func (g *Guard) Watch(ctx context.Context, c Cluster, changed func()) {
 			})
 		}
 
-		if verdict.State != Unchecked && wrong != (verdict.State == Wrong) {
-			wrong = !wrong
-			g.log(verdict)
-			changed()
+		if verdict.State != Unchecked && verdict.State != before.State {
+			g.log(before, verdict)
+			if verdict.Contradicted() != before.Contradicted() {
+				changed()
+			}
+			before = verdict
 		}
-		if verdict.State == Wrong {
-			c.HandOver(ctx, verdict.Majority)
+		if verdict.Contradicted() {
+			c.HandOver(ctx)
 		}
 
 		if !retry.Wait(ctx, nil, rest) || !retry.Wait(ctx, g.wake, interval) {
@@ -75,6 +77,7 @@ func (g *Guard) turn(c Cluster, latest *round) (Verdict, *round) {
 	defer g.mu.Unlock()
 
 	now := g.observe()
+	g.forgetLeap()
 	g.voters = voters
 	g.review()
 
@@ -110,11 +113,12 @@ func (g *Guard) finish(r *round) {
 	}
 }
 
-func (g *Guard) log(v Verdict) {
-	if v.State == Wrong {
+func (g *Guard) log(before, now Verdict) {
+	switch {
+	case now.State == Wrong:
 		g.o.Logger.Error("this node's clock differs from the cluster's; the node serves no clients and takes no runs",
-			zap.Duration("ahead", v.Ahead))
-		return
+			zap.Duration("ahead", now.Ahead))
+	case before.State == Wrong:
+		g.o.Logger.Info("this node's clock is no longer known to be wrong")
 	}
-	g.o.Logger.Info("this node's clock is no longer known to be wrong; the node serves again")
 }

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/clock"
 	"github.com/nexixai/agentos/storage"
@@ -32,14 +30,19 @@ func (m *Membership) ReadClocks(ctx context.Context) {
 }
 
 // HandOver implements clock.Cluster.
-func (m *Membership) HandOver(ctx context.Context, serverIDs []string) {
-	for _, serverID := range serverIDs {
-		err := m.o.Log.Transfer(ctx, serverID)
-		if err == nil {
-			m.log.Info("transferred Raft leadership, because this node's clock is wrong", zap.String("to", StackOf(serverID)))
-			return
-		}
+func (m *Membership) HandOver(ctx context.Context) {
+	if m.o.Store.Status().Role == storage.Leader && m.o.Log.Transfer(ctx, "") == nil {
+		m.log.Info("transferred Raft leadership, because most voters have another time")
 	}
+}
+
+// HasWrongClock reports whether a server has lately said that its clock is wrong.
+func (m *Membership) HasWrongClock(serverID string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	h := m.probed[StackOf(serverID)]
+	return h.wrongClock && time.Since(h.at) < heardFor
 }
 
 // clockWarnings names the members whose clocks differ from this node's, unless the member or this
@@ -68,18 +71,31 @@ func (m *Membership) clockWarnings(answers states) (warnings []string) {
 	return warnings
 }
 
-// checkClock returns an error if the date of a member's response differs from this machine's time.
-func checkClock(addr string, header http.Header) error {
-	theirs, err := http.ParseTime(header.Get("Date"))
-	if err != nil {
-		return nil
+// joinerClockKey is the context key of how far a joining machine's clock is ahead.
+type joinerClockKey struct{}
+
+// withJoinerClock passes the Date of each request to checkJoinerClock.
+func withJoinerClock(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if theirs, err := http.ParseTime(r.Header.Get("Date")); err == nil {
+			ahead := time.Until(theirs.Add(time.Second / 2)) // the header has whole seconds
+			r = r.WithContext(context.WithValue(r.Context(), joinerClockKey{}, ahead))
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// checkJoinerClock refuses a joining machine whose clock differs from this member's, before its token is used.
+func (m *Membership) checkJoinerClock(ctx context.Context) error {
+	if err := m.o.Clock.Await(ctx).Err(); err != nil {
+		return err
 	}
 
-	ahead := time.Since(theirs.Add(time.Second / 2)) // the header has whole seconds
+	ahead, _ := ctx.Value(joinerClockKey{}).(time.Duration)
 	if clock.Agree(ahead) {
 		return nil
 	}
 	return fault.New(fault.Unavailable,
-		"This machine's clock is %s the clock of the member at %s. Set the clock that is wrong, and try again; the token is still valid.",
-		clock.Describe(ahead), addr).With("service", "clock")
+		"The new machine's clock is %s the cluster's. Set the clock that is wrong, and try again; the token is still valid.",
+		clock.Describe(ahead)).With("service", "clock")
 }

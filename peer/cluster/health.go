@@ -19,9 +19,10 @@ type Health struct {
 	// ClockOffset is how far the member's clock is ahead of this node's. The time of the request is its uncertainty.
 	ClockOffset time.Duration
 
-	at       time.Time
-	diskFull bool
-	problem  string
+	at         time.Time
+	diskFull   bool
+	wrongClock bool
+	problem    string
 }
 
 // heardFor is how long an answer says that a member is alive. The leader asks each one at least every idleInterval.
@@ -30,7 +31,7 @@ const heardFor = 3 * idleInterval
 // recordHealth notes what the answer to a request says that was sent at began. A member below the floor may not say its time.
 func (m *Membership) recordHealth(stackID string, st *Status, began time.Time) {
 	now := time.Now()
-	h := Health{StackID: stackID, at: now, diskFull: st.DiskFull, problem: st.problem(StackOf(st.Leader))}
+	h := Health{StackID: stackID, at: now, diskFull: st.DiskFull, wrongClock: st.WrongClock, problem: st.problem(StackOf(st.Leader))}
 	if st.Diverged {
 		h.at = time.Time{} // it answers, but doesn't vote
 	}

@@ -89,8 +89,8 @@ func (l joinListener) Accept() (net.Conn, error) {
 // ServeJoins serves joining nodes with the handler calls until the listener closes.
 func (t *Transport) ServeJoins(calls http.Handler) {
 	srv := &http.Server{
-		ReadHeaderTimeout: dialTimeout, ReadTimeout: joinTimeout, WriteTimeout: 2 * joinTimeout, MaxHeaderBytes: 8 << 10, Handler: calls,
-		ConnContext: withBinding,
+		ReadHeaderTimeout: dialTimeout, ReadTimeout: joinTimeout, WriteTimeout: 2 * joinTimeout, MaxHeaderBytes: 8 << 10,
+		Handler: withJoinerClock(calls), ConnContext: withBinding,
 	}
 	srv.SetKeepAlivesEnabled(false)
 	_ = srv.Serve(joinListener{t.Listener(Join)})
@@ -232,6 +232,7 @@ func post[A any](ctx context.Context, conn *tls.Conn, addr, path string, req any
 		return nil, fmt.Errorf("cluster: failed to build the join request: %w", err)
 	}
 	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
 	calls := &http.Transport{DisableKeepAlives: true, DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return joinConn{conn}, nil }}
 	broke := func(err error) (*A, error) {
 		return nil, fault.New(fault.Unavailable, "The join request to TCP %s was interrupted: %v; it is safe to retry.",
@@ -263,12 +264,6 @@ func post[A any](ctx context.Context, conn *tls.Conn, addr, path string, req any
 		}
 		return nil, f
 	}
-	if path != InitPath { // whose response has the only copy of the administrator's key
-		if err := checkClock(addr, resp.Header); err != nil {
-			return nil, err
-		}
-	}
-
 	answer := new(A)
 	if err := strictjson.DecodeTolerant(raw, answer); err != nil {
 		return broke(err)

@@ -116,6 +116,10 @@ func (m *Membership) admitByToken(ctx context.Context, correlationID string, tok
 
 // admit makes a node a member. The join is committed, by commit, before the node's certificate is signed.
 func (m *Membership) admit(ctx context.Context, pub *ecdsa.PublicKey, r *JoinRequest, by tenancy.By, commit func(registry.Join) (registry.Cluster, uint64, error)) (*JoinResponse, error) {
+	if err := m.checkJoinerClock(ctx); err != nil {
+		return nil, err
+	}
+
 	key, err := KeyHash(pub)
 	if err != nil {
 		return nil, err
@@ -202,8 +206,9 @@ func (m *Membership) authority() (*trust.Authority, error) {
 		return nil, fault.New(fault.Unavailable,
 			"Cannot sign the certificate: this node has no seal key. Use another node, or restart this node with --seal-key-file.").With("service", "ca")
 	}
-	if err := m.o.Clock.Verdict().Err(); err != nil { // the certificate would have wrong dates
-		return nil, err
+	if _, wrong := m.o.Clock.Time(); wrong {
+		return nil, fault.New(fault.Unavailable, "Cannot sign the certificate: this node's clock may be wrong. Use another node.").
+			With("service", "ca")
 	}
 	c, err := m.record()
 	if err != nil {

@@ -274,6 +274,9 @@ func (m *Membership) deliver(ctx context.Context, p *pendingSetup, source, corre
 		}
 		return fault.New(fault.Forbidden, "The set-up token for %s at %s %s. %s", p.stackID, p.host, p.ended, advice)
 	}
+	if err := m.checkJoinerClock(ctx); err != nil {
+		return err
+	}
 	if err := m.callHost(ctx, p); err != nil {
 		return err
 	}

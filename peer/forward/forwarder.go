@@ -103,8 +103,9 @@ type Options struct {
 	// Now returns the time by which the silence of peers is measured. It stands still while this process is stopped, because a
 	// stopped process hears nobody (package running). If it is nil, pauses count.
 	Now func() time.Time
-	// CheckClock returns an error if this node's clock is wrong, so that peers would refuse its tokens. It may be nil.
-	CheckClock func(ctx context.Context) error
+	// Time returns the cluster's time, and whether this node's clock is wrong, so that peers would refuse
+	// its tokens. It may be nil.
+	Time func() (now time.Time, wrongClock bool)
 	// Observer may be nil.
 	Observer Observer
 	Logger   *zap.Logger

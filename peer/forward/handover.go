@@ -60,7 +60,10 @@ func (r *relay) targetsUnreachable() error {
 
 // leaveIfClockIsWrong returns the run to the queue and returns errDone, if this node's clock is wrong.
 func (r *relay) leaveIfClockIsWrong() error {
-	if r.f.o.CheckClock == nil || r.f.o.CheckClock(r.ctx) == nil {
+	if r.f.o.Time == nil {
+		return nil
+	}
+	if _, wrong := r.f.o.Time(); !wrong {
 		return nil
 	}
 

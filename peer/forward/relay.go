@@ -140,6 +140,9 @@ func (r *relay) advance() error {
 
 // step does the next piece of work in the run's phase.
 func (r *relay) step() error {
+	if err := r.leaveIfClockIsWrong(); err != nil {
+		return err
+	}
 	r.confirm()
 
 	switch r.run.Phase {

@@ -71,7 +71,10 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 		return errQuorum(raft.ErrNotLeader)
 	}
 	followers := s.Followers() // raft refuses all commands while it waits for the successor to catch up
-	voters = slices.DeleteFunc(voters, func(v raft.Server) bool { return followers[string(v.ID)].Lag > maxRound })
+	unfit := func(v raft.Server) bool {
+		return followers[string(v.ID)].Lag > maxRound || s.o.HasWrongClock(string(v.ID))
+	}
+	voters = slices.DeleteFunc(voters, unfit)
 	to, ok := s.firstToRespond(ctx, term, voters)
 	if !ok {
 		return fault.New(fault.Unavailable, "Failed to transfer leadership: no eligible voter responded.").With("service", "quorum").After(time.Second)

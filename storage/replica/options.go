@@ -98,6 +98,9 @@ type Options struct {
 	// HasRoom reports whether the disk of another server is above its floor, so that it can take over from a leader whose disk
 	// is not; nil means that all are.
 	HasRoom func(serverID string) bool
+	// HasWrongClock reports whether another server would hand the leadership back, so that no transfer
+	// goes to that server. Optional.
+	HasWrongClock func(serverID string) bool
 	// OthersFull reports whether the disk of any other server is below its floor. It is called for every
 	// command, and needs HasRoom. Optional.
 	OthersFull func() bool
@@ -173,6 +176,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.CheckClock == nil {
 		o.CheckClock = func(uint64) (uint64, error) { return 0, nil }
+	}
+	if o.HasWrongClock == nil {
+		o.HasWrongClock = func(string) bool { return false }
 	}
 	if o.Urgent == nil {
 		o.Urgent = func(string) bool { return false }

@@ -213,7 +213,7 @@ func (s *Store) voterWithRoom() (id string, found bool) {
 		return "", true
 	}
 	for _, server := range s.Configuration() {
-		if server.Voter && server.ID != s.o.ServerID && s.o.HasRoom(server.ID) {
+		if server.Voter && server.ID != s.o.ServerID && s.o.HasRoom(server.ID) && !s.o.HasWrongClock(server.ID) {
 			return server.ID, true
 		}
 	}

@@ -348,7 +348,8 @@ func (s *Store) acquire() *state {
 	return s.cur
 }
 
-// LastWritten returns the leader's time at the last entry of this member's log, or zero if the log is empty.
+// LastWritten returns the leader's time at the last entry of this member's log. It is zero if the log is
+// empty, and after Restore or Recover.
 func (s *Store) LastWritten() time.Time {
 	var last raft.Log
 	index, _ := s.logs.LastIndex()

@@ -6,7 +6,10 @@
 package audit
 
 import (
+	"time"
+
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -22,4 +25,18 @@ func Append(tx storage.Tx, r Record) (Record, error) { return tenancy.AppendAudi
 // ReadHead returns the head of a tenant's chain; "" stands for the platform's chain.
 func ReadHead(r storage.Reader, tenantID string) (Head, error) {
 	return tenancy.ReadAuditHead(r, tenantID)
+}
+
+// LastTime returns the time of a chain's latest record, or zero if the chain has none.
+func LastTime(r storage.Reader, tenantID string) (time.Time, error) {
+	head, err := ReadHead(r, tenantID)
+	if err != nil {
+		return time.Time{}, err
+	}
+
+	last, err := jsonkv.Find[Record](r, tenancy.ChainKey(tenantID, head.Sequence))
+	if last == nil {
+		return time.Time{}, err
+	}
+	return last.Time, err
 }

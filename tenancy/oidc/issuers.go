@@ -29,7 +29,9 @@ type Options struct {
 	Commands *Commands
 	// Outbound names the proxy, and the authorities for issuers without their own.
 	Outbound safehttp.Policy
-	Logger   *zap.Logger
+	// Now is the clock that decides whether tokens are valid; nil means time.Now.
+	Now    func() time.Time
+	Logger *zap.Logger
 }
 
 // Issuers are the issuers that a cluster trusts. A change is in force at this node when the call that made it returns, and at the others as
@@ -56,6 +58,9 @@ type opened struct {
 // New returns the issuers in o.Store, which need not be started yet. They must be closed.
 func New(o Options) *Issuers {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	s := &Issuers{o: o, stored: tenancy.Records[Issuer]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
 	s.current.Store(new([]*opened))
 	s.cache = cache.New(cache.RecordOptions(o.Store, records, "issuers", s.use))

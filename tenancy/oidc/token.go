@@ -111,7 +111,7 @@ func (s *Issuers) verify(ctx context.Context, token string) (*verified, error) {
 		if err = checkSignature(signed, key); err != nil {
 			continue
 		}
-		ends, err := checkTimes(c, time.Now())
+		ends, err := checkTimes(c, s.o.Now())
 		return &verified{issuer: o, claims: c, ends: ends}, err
 	}
 	return nil, unaccepted(err)

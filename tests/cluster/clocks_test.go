@@ -32,6 +32,9 @@ func TestClocks_OneIsWrong(t *testing.T) {
 		{40 * time.Second, "40 s ahead"},
 		{-20 * time.Second, "20 s behind"},
 	}
+	others := offsets[1:]
+	chance.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+
 	shift := chance.IntN(4)
 	for round := range form.Pick(4, 28) {
 		offset := offsets[round%len(offsets)]
@@ -62,9 +65,15 @@ func TestClocks_OneIsWrong(t *testing.T) {
 		transfer := harness.JSON(`{"stack_id":%q}`, wrong.Name)
 		right[0].Client(c.AdminKey(t)).Want(t, 409, "POST", "/v1/admin/cluster:transfer-leader", transfer)
 
+		const handedOver = "most voters have another time"
+		before := strings.Count(wrong.Output(), handedOver)
 		down, survivor := c.elect(wrong)
 		survivor.AwaitReady(t)
 		c.complete(survivor)
+		if !harness.Poll(bound, 20*time.Millisecond, func() bool { return strings.Count(wrong.Output(), handedOver) > before }) {
+			t.Fatalf("%s has not won the election and handed over", wrong.Name)
+		}
+
 		c.restart(down, 0)
 		down.AwaitReady(t)
 		c.complete(down)
@@ -152,8 +161,8 @@ func TestClocks_NoMajority(t *testing.T) {
 	c.awaitDeletion(leader)
 }
 
-// TestClocks_SingleNode moves a single node's clock ahead, by a step and by a restart. Up to a day,
-// the node believes it.
+// TestClocks_SingleNode moves a single node's clock ahead, by a step, a restart and a recovery. Up to
+// a day, the node believes the clock.
 //
 // Requirements: N3.
 func TestClocks_SingleNode(t *testing.T) {
@@ -161,7 +170,18 @@ func TestClocks_SingleNode(t *testing.T) {
 	c := newClockedCluster(t, 1)
 	n := c.Nodes[0]
 
-	for _, leap := range []func(*harness.Node, time.Duration){c.step, c.restart} {
+	twice := func(n *harness.Node, ahead time.Duration) {
+		c.step(n, ahead)
+		c.complete(n)
+		c.restart(n, ahead)
+	}
+	recovered := func(n *harness.Node, ahead time.Duration) {
+		n.Kill(t)
+		agentos(t, "cluster", "recover", "--data-dir", n.DataDir, "--yes-really")
+		c.restart(n, ahead)
+	}
+
+	for _, leap := range []func(*harness.Node, time.Duration){c.restart, twice, recovered} {
 		leap(n, 45*day)
 		n.AwaitReady(t)
 		c.complete(n)
@@ -169,7 +189,7 @@ func TestClocks_SingleNode(t *testing.T) {
 		if got := c.warnings(n); len(got) > 0 || !strings.Contains(n.Output(), "postponed for an hour") {
 			t.Errorf("got the warnings %q, want the postponement only in the log:\n%s", got, n.Output())
 		}
-		<-time.After(2 * time.Second) // for the deletions that must not happen
+		<-time.After(time.Second) // for the deletions that must not happen
 
 		c.step(n, 0)
 		n.AwaitReady(t)

@@ -20,9 +20,9 @@ func TestJoin_wrongClock(t *testing.T) {
 	must(t, os.Symlink(clock.Binary, b.bin+"/agentos"))
 
 	clock.Set(t, -10*time.Minute)
-	b.refuse(7, "This machine's clock is 10 min behind")
+	b.refuse(7, "The new machine's clock is 10 min behind")
 	clock.Set(t, 45*24*time.Hour)
-	b.refuse(7, "This machine's clock is 45 days ahead of")
+	b.refuse(7, "The new machine's clock is 45 days ahead of")
 
 	clock.Set(t, 2*time.Second)
 	b.setUp(joinCommand)
