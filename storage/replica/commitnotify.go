@@ -34,7 +34,7 @@ type notifyWorker struct {
 
 // A member that does not accept a notification may still have to receive the entry, lag far behind, or be unreachable: it is retried
 // after notifyRetry, then with exponential backoff up to notifyRetryMax.
-const notifyRetry, notifyRetryMax = 2 * time.Millisecond, time.Second
+const notifyRetry, notifyRetryMax = 2 * time.Millisecond, 250 * time.Millisecond
 
 func newCommitNotifier(ctx context.Context, s *Store, term uint64) *commitNotifier {
 	return &commitNotifier{s: s, ctx: ctx, term: term, workers: make(map[raft.ServerID]*notifyWorker)}
@@ -74,6 +74,9 @@ func (n *commitNotifier) run(id raft.ServerID, w *notifyWorker) {
 			index := w.index.Load()
 			to := raft.Server{ID: id, Address: w.address.Load().(raft.ServerAddress)}
 			if n.s.emptyAppend(to, n.term, &raft.AppendEntriesRequest{PrevLogEntry: index, PrevLogTerm: n.term, LeaderCommitIndex: index}) {
+				break
+			}
+			if n.s.addressOf(id) == "" { // it was removed
 				break
 			}
 			if !retry.Wait(n.ctx, nil, retry.Backoff(notifyRetry, notifyRetryMax, try)) {

@@ -171,3 +171,28 @@ func TestIdle_FollowersLearnOfChange(t *testing.T) {
 		}
 	})
 }
+
+// A member that was away must not wait for a long backoff of the leader's announcements.
+func TestIdle_ReturnedFollowerLearnsOfCommit(t *testing.T) {
+	onlySimulate(t, func(t *testing.T) {
+		c := newStandardCluster(t, true)
+		leader, others := c.leader(t)
+		away := others[0]
+
+		for round := range 5 {
+			c.mustStop(t, away)
+			c.write(t, leader, fmt.Sprint("missed", round))
+			<-time.After(5*time.Second + time.Duration(round)*200*time.Millisecond)
+			c.mustStart(t, away)
+
+			c.write(t, leader, fmt.Sprint("first", round))
+			<-time.After(300 * time.Millisecond)
+			c.write(t, leader, fmt.Sprint("second", round))
+			<-time.After(20 * time.Millisecond)
+
+			if got, want := away.store.Status().Applied, leader.store.LastIndex(); got != want {
+				t.Errorf("round %d: the member has applied the entry %d, want %d", round, got, want)
+			}
+		}
+	})
+}
