@@ -43,6 +43,18 @@ func (j *job) expire(ctx context.Context) (faults error) {
 	return cmp.Or(faults, j.deleteUnused(ctx, kept))
 }
 
+// isVersioned reports whether the target keeps deleted backups. Only a deletion shows that.
+func (j *job) isVersioned() bool {
+	b, isBucket := j.at.(*bucket)
+	if !isBucket {
+		return false
+	}
+	if kept := b.keepsDeleted.Load(); kept != nil {
+		return *kept
+	}
+	return j.target.LastBackup != nil && j.target.LastBackup.Versioned
+}
+
 // earlier returns the target's other backups: the newest first, but those that a wrong clock has
 // dated in the future last.
 func (j *job) earlier() []string {

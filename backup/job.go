@@ -109,6 +109,7 @@ func (j *job) backUp(ctx context.Context, p *tracker) (*Written, error) {
 		written.ExpiryConflict = errors.Is(err, errConflict)
 		log.Warn("failed to delete old backups", zap.String("reason", written.ExpiryFailure))
 	}
+	written.Versioned = j.isVersioned()
 	if err := j.archive(ctx); err != nil {
 		log.Warn("failed to copy the ledger to the backup target; will retry with the next backup",
 			zap.String("reason", j.reason(j.target, err)))

@@ -35,6 +35,8 @@ type bucket struct {
 	region    atomic.Pointer[string]
 	notBefore atomic.Int64 // from Retry-After, in Unix milliseconds
 	cleared   sync.Once
+	// keepsDeleted says whether the latest deletion has left an old version. It is nil before the first.
+	keepsDeleted atomic.Pointer[bool]
 }
 
 // defaultRegion is the region of a target that names none.

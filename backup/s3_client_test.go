@@ -63,6 +63,13 @@ func answerS3(w http.ResponseWriter, r *http.Request) {
 // withClient runs test in virtual time, with a client whose requests pass fault and then answerS3.
 func withClient(t *testing.T, s *backup.S3, fault harness.S3Fault, test func(*testing.T, *backup.Objects)) {
 	t.Helper()
+	s.Region = "test"
+	withClientInRegion(t, s, fault, test)
+}
+
+// withClientInRegion is withClient for settings that name a region, so that opening sends nothing.
+func withClientInRegion(t *testing.T, s *backup.S3, fault harness.S3Fault, test func(*testing.T, *backup.Objects)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		ln := make(pipes)
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -72,7 +79,6 @@ func withClient(t *testing.T, s *backup.S3, fault harness.S3Fault, test func(*te
 		})}
 		go func() { _ = server.Serve(ln) }()
 		defer server.Close()
-		s.Region = "test" // so that opening sends nothing
 		o, err := backup.OpenObjects(t.Context(), s, safehttp.Policy{})
 		if err != nil {
 			t.Fatal(err)
@@ -358,6 +364,25 @@ func TestS3_TokenServiceDown(t *testing.T) {
 			down.Store(false)
 			if err := o.Delete(backup.Background(t.Context()), "a"); err != nil {
 				t.Errorf("after the outage: got %v, want success", err)
+			}
+		})
+	}
+}
+
+// TestS3_ConfiguredHost checks, without a socket, that requests are addressed to the configured endpoint.
+func TestS3_ConfiguredHost(t *testing.T) {
+	for _, host := range []string{"s3.eu-west-1.amazonaws.com", "s3.dualstack.eu-west-1.amazonaws.com"} {
+		s := withKey("http://" + host)
+		s.Region = "eu-west-1"
+
+		var got atomic.Value
+		record := func(_ http.ResponseWriter, r *http.Request) bool {
+			got.Store(r.Host)
+			return false
+		}
+		withClientInRegion(t, s, record, func(t *testing.T, o *backup.Objects) {
+			if err := o.Delete(t.Context(), "a"); err != nil || got.Load() != s.Bucket+"."+host {
+				t.Errorf("got %v and %v, want the bucket at %s", got.Load(), err, host)
 			}
 		})
 	}

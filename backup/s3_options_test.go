@@ -75,6 +75,26 @@ func TestTargets_DeleteRefused(t *testing.T) {
 	}
 }
 
+// TestTargets_Versioned checks that a target says so when its bucket keeps what is deleted.
+func TestTargets_Versioned(t *testing.T) {
+	for _, versioned := range []bool{true, false} {
+		endpoint := guardedS3(t, func(w http.ResponseWriter, r *http.Request) bool {
+			switch {
+			case r.URL.Query().Has("list-type"):
+				fmt.Fprint(w, "<ListBucketResult><Contents><Key>agentos-clu_a-nightly-20200101T000000Z.backup</Key></Contents></ListBucketResult>")
+				return true
+			case r.Method == http.MethodDelete && versioned:
+				w.Header().Set("X-Amz-Delete-Marker", "true")
+			}
+			return false
+		})
+
+		if got := backedUp(t, backup.Target{S3: withKey(endpoint), KeepLast: new(1)}).LastBackup.Versioned; got != versioned {
+			t.Errorf("got versioned: %t, want %t", got, versioned)
+		}
+	}
+}
+
 // TestTargets_MarkerStays checks that a target says why the marker of a resolved conflict is still there.
 func TestTargets_MarkerStays(t *testing.T) {
 	const marker = "agentos-clu_a-conflict.json"

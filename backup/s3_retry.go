@@ -101,10 +101,15 @@ func (b *bucket) try(ctx context.Context, idle time.Duration, request func(minio
 				// One maintenance page must not hold back all other requests for an hour.
 				b.notBefore.Store(time.Now().Add(min(pause, time.Minute)).UnixMilli())
 			}
+			if req.Method == http.MethodDelete && resp.StatusCode < 300 && !req.URL.Query().Has("uploadId") {
+				b.keepsDeleted.Store(new(resp.Header.Get("X-Amz-Delete-Marker") == "true"))
+			}
 			return fromS3(req, resp)
 		}),
 	})
 	if err == nil {
+		// By default, the library replaces Amazon's hosts (https://github.com/minio/minio-go/issues/1766).
+		c.SetS3EnableDualstack(strings.Contains(b.endpoint.Host, "dualstack."))
 		err = request(*c)
 	}
 	if r, ok := errors.AsType[minio.ErrorResponse](err); ok {

@@ -99,6 +99,8 @@ type Written struct {
 	ExpiryFailure string `json:"expiry_failure,omitempty"`
 	// ExpiryConflict is set if the cause is a conflict with another copy of the cluster.
 	ExpiryConflict bool `json:"expiry_conflict,omitempty"`
+	// Versioned is set if the bucket keeps deleted backups as old versions.
+	Versioned bool `json:"versioned,omitempty"`
 }
 
 // Failure is an attempt that failed.

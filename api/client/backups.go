@@ -82,6 +82,8 @@ type WrittenBackup struct {
 	Bytes      int64     `json:"bytes"`
 	Index      uint64    `json:"index"`
 	DurationMS int64     `json:"duration_ms"`
+	// Versioned is set if the bucket keeps deleted backups as old versions.
+	Versioned bool `json:"versioned,omitempty"`
 	// ExpiryFailure says why older backups could not be deleted afterwards.
 	ExpiryFailure string `json:"expiry_failure,omitempty"`
 	// ExpiryConflict is set if the cause is a conflict with another copy of the cluster.

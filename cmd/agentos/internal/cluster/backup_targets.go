@@ -189,6 +189,9 @@ func backupTargetRows(t *cli.Table, v *client.BackupTarget) {
 		if b.ExpiryFailure != "" {
 			t.Row("failure", "failed to delete old backups: "+b.ExpiryFailure)
 		}
+		if b.Versioned {
+			t.Row("versioned", "expired backups remain as old versions, unless a lifecycle rule of the bucket removes them")
+		}
 	}
 	if f := v.LastFailure; f != nil && v.ForeignBackup == "" { // a conflict is in the row "paused"
 		t.Row("failure", f.Reason)
