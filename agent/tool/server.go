@@ -131,6 +131,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 	if in.Caller != nil {
 		ctx = mcp.WithMeta(ctx, caller.MetaKey, rawjson.MustMarshal(in.Caller))
 	}
+	ctx = mcp.WithInputSchema(ctx, in.Tool.InputSchema)
 	result, lost, err := k.sessions.Call(ctx, key, source, func(session *mcp.Session) (mcp.Result, error) {
 		if in.Answer != nil {
 			return session.Continue(ctx, config.Name, in.Input, in.Question, in.Answer)

@@ -81,6 +81,8 @@ func (s *Session) await(ctx context.Context, c *openCall) (Result, error) {
 
 // call calls a tool, and repeats that as long as the server asks for nothing else.
 func (s *Session) call(ctx context.Context, client *sdk.ClientSession, params *sdk.CallToolParams) (Result, error) {
+	listPinned(ctx, client, params.Name)
+
 	for range maxRounds {
 		if meta, ok := ctx.Value(metaKey{}).(sdk.Meta); ok {
 			params.Meta = maps.Clone(meta) // the SDK adds its own members

@@ -3,6 +3,7 @@ package mcp
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -14,6 +15,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -34,6 +36,8 @@ type exchange struct {
 	written atomic.Bool
 	// exceeded is set if a response was longer than MaxMessage, or had more than maxValues.
 	exceeded atomic.Bool
+	// discoveryErr is why a handshake's server/discover has failed, if a later attempt may succeed.
+	discoveryErr error
 	// finished is set after a handshake, whose context lives on in its connection.
 	finished atomic.Bool
 }
@@ -199,7 +203,7 @@ func (s *Session) streamable(send roundTripFunc) sdk.Transport {
 func (s *Session) handshake(ctx context.Context, transport sdk.Transport, revision string) (_ *connection, err error) {
 	c := &connection{transport: transport}
 	client := s.newClient(nil)
-	client.AddSendingMiddleware(s.negotiate)
+	client.AddSendingMiddleware(s.negotiate, answerPinned)
 	c.client, err = client.Connect(ctx, c, &sdk.ClientSessionOptions{ProtocolVersion: revision})
 	return c, err
 }
@@ -212,10 +216,26 @@ func (s *Session) negotiate(next sdk.MethodHandler) sdk.MethodHandler {
 			p.Capabilities.Elicitation = nil
 		}
 		result, err := next(ctx, method, req)
+		if method == "server/discover" && err != nil {
+			s.noteDiscovery(ctx, err)
+		}
 		if agreed, ok := result.(*sdk.InitializeResult); ok && err == nil {
 			s.state.Store(&State{Revision: agreed.ProtocolVersion})
 		}
 		return result, err
+	}
+}
+
+// noteDiscovery keeps the error of a discovery, unless the server has refused the request as an older one does.
+func (s *Session) noteDiscovery(ctx context.Context, err error) {
+	x := exchangeOf(ctx)
+	explained := s.explain(ctx, x, err, "connect")
+
+	_, isCoded := errors.AsType[*fault.Error](err)
+	status := x.status.Load()
+	isRefused := !isCoded && status >= 300 && status != http.StatusRequestTimeout
+	if !isRefused && !fault.Is(explained, fault.InvalidRequest) {
+		x.discoveryErr = explained
 	}
 }
 

@@ -118,6 +118,9 @@ func Connect(ctx context.Context, o Options) (*Session, error) {
 	if err != nil {
 		_, coded := errors.AsType[*fault.Error](err)
 		err = s.explain(ctx, x, err, "connect")
+		if !coded && x.discoveryErr != nil { // the SDK has tried the older handshake, which a new server refuses
+			err = x.discoveryErr
+		}
 		if coded || !x.suggestsSSE() {
 			return nil, err
 		}

@@ -215,3 +215,35 @@ func TestConnect_unknownCertificate(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// TestConnect_DiscoveryFails checks that a temporary failure isn't hidden by the refusal of the older handshake.
+func TestConnect_DiscoveryFails(t *testing.T) {
+	for _, c := range []struct {
+		revision string
+		status   int
+		want     fault.Code
+	}{
+		{mcpserver.Latest, http.StatusServiceUnavailable, fault.Unavailable},
+		{mcpserver.Latest, http.StatusTooManyRequests, fault.RateLimited},
+		{mcpserver.Sessions, http.StatusInternalServerError, ""},
+	} {
+		server := mcpserver.Start(t, c.revision)
+		gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Mcp-Method") != "server/discover" {
+				server.ServeHTTP(w, r)
+				return
+			}
+			w.Header().Set("Retry-After", "7")
+			w.WriteHeader(c.status)
+		}))
+		t.Cleanup(gateway.Close)
+
+		_, err := connect(t, mcp.Options{URL: gateway.URL})
+		if fault.CodeOf(err) != c.want {
+			t.Errorf("%s, %d: got %v, want the code %q", c.revision, c.status, err, c.want)
+		}
+		if err != nil && fault.Of(err).RetryAfter != 7*time.Second {
+			t.Errorf("%d: got a pause of %v, want 7s", c.status, fault.Of(err).RetryAfter)
+		}
+	}
+}
