@@ -201,22 +201,50 @@ func (w *wireCard) endpoints() (supported []endpoint) {
 	return supported
 }
 
-// choose returns the first interface on an allowed host.
+// choose returns the first interface on an allowed host. Without one, it takes the first that names a
+// listen address, as agents in containers do, at the scheme, host and port of o.URL.
 func (o *Options) choose(endpoints []endpoint) (*endpoint, error) {
 	var refusal error
+	var relocated *endpoint
 	for i := range endpoints {
 		target, err := url.Parse(endpoints[i].URL)
 		switch {
 		case err != nil || target.Host == "" || target.User != nil || target.Scheme != "http" && target.Scheme != "https":
 		case o.allows(target):
 			return &endpoints[i], nil
+		case relocated == nil && isListenAddress(target.Hostname()):
+			relocated = o.relocate(endpoints[i], *target)
 		case refusal == nil:
 			refusal = o.errOtherHost("points to", target)
 		}
 	}
+
+	if relocated != nil {
+		return relocated, nil
+	}
 	return nil, cmp.Or(refusal, refuseCard("card_unsupported",
 		"The A2A agent card lists no URL with a supported protocol. The supported protocols are JSONRPC 1.0, JSONRPC 0.3 "+
 			"and HTTP+JSON 1.0."))
+}
+
+// isListenAddress reports whether a host is unspecified or on loopback, and so means the agent's own machine.
+func isListenAddress(host string) bool {
+	ip := net.ParseIP(host)
+	isLocalhost := strings.EqualFold(strings.TrimSuffix(host, "."), "localhost")
+	return host == "" || isLocalhost || ip.IsUnspecified() || ip.IsLoopback()
+}
+
+// relocate returns an interface with the path of target, at the origin of o.URL.
+func (o *Options) relocate(e endpoint, target url.URL) *endpoint {
+	own, err := url.Parse(o.URL)
+	if err != nil {
+		return nil
+	}
+
+	target.Scheme = own.Scheme
+	target.Host = own.Host
+	e.URL = target.String()
+	return &e
 }
 
 func (o *Options) errOtherHost(verb string, target *url.URL) error {

@@ -148,16 +148,23 @@ func (c *Client) call(
 		return nil, refuseCard("card_other_host",
 			"Cannot call the remote A2A agent: its URL is not allowed for this tool; check config.allowed_hosts.")
 	}
-	client := &http.Client{Transport: roundTripper{&c.o}}
+	responses := &roundTripper{o: &c.o}
+	client := &http.Client{Transport: responses}
 	in := func(version string) (sdk.SendMessageResult, error) {
 		params := a2aclient.ServiceParams{versionHeader: {version}}
+		t := a2aclient.NewJSONRPCTransport(c.card.URL, client)
 		switch {
 		case c.card.Binding == rest:
-			return do(a2aclient.NewRESTTransport(target, client), params)
+			t = a2aclient.NewRESTTransport(target, client)
 		case version == version0:
 			return do(legacyTransport{c.card.URL, client}, params)
 		}
-		return do(a2aclient.NewJSONRPCTransport(c.card.URL, client), params)
+
+		result, err := do(t, params)
+		if err == nil {
+			restoreNumbers(result, responses.last)
+		}
+		return result, err
 	}
 	wrongVersion := func(err error) bool {
 		return errors.Is(err, sdk.ErrMethodNotFound) || errors.Is(err, sdk.ErrVersionNotSupported)

@@ -214,3 +214,26 @@ func TestClient_Timestamps(t *testing.T) {
 		}
 	}
 }
+
+// TestClient_Numbers checks each place of a data part, in each binding of version 1.0.
+func TestClient_Numbers(t *testing.T) {
+	const data = `{"order":1234567890123456789,"share":0.10000000000000000001,"whole":42.0}`
+	const parts = `"parts":[null,{"text":"a"},{"data":` + data + `}]`
+	const message = `{"role":"ROLE_AGENT",` + parts + `}`
+	const task = `{"task":{"id":"t","status":{"state":"TASK_STATE_COMPLETED"`
+
+	for _, result := range []string{
+		`{"message":` + message + `}`,
+		task + `},"artifacts":[null,{` + parts + `}]}}`,
+		task + `,"message":` + message + `}}}`,
+		task + `},"history":[null,` + message + `]}}`,
+	} {
+		for binding, body := range map[string]string{"HTTP+JSON": result, "JSONRPC": `{"jsonrpc":"2.0","id":"1","result":` + result + "}"} {
+			client := clientOf(binding, "1.0", func(string) (int, string) { return 200, body })
+			got, err := client.Send(t.Context(), a2a.Message{ID: "m", Text: "a"})
+			if err != nil || fmt.Sprintf("%s", got.Result.Data) != "["+data+"]" {
+				t.Errorf("%s: got %+v and %v, want %s", body, got, err, data)
+			}
+		}
+	}
+}

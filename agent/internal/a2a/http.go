@@ -137,10 +137,14 @@ func (o *Options) statusError(host string, response *http.Response, body []byte)
 }
 
 // roundTripper gives the SDK bounded responses. It passes on only results and errors of the protocol.
-type roundTripper struct{ o *Options }
+type roundTripper struct {
+	o *Options
+	// last is the body of the latest response, as the SDK gets it.
+	last []byte
+}
 
 // RoundTrip implements http.RoundTripper.
-func (t roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
+func (t *roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, body, err := t.o.do(request, maxResponse)
 	if err != nil {
 		return nil, err
@@ -167,6 +171,8 @@ func (t roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
 			response.StatusCode = http.StatusOK
 		}
 	}
-	response.Body = io.NopCloser(bytes.NewReader(withoutTimestamp(t.o.Credentials.Bytes(body))))
+
+	t.last = withoutTimestamp(t.o.Credentials.Bytes(body))
+	response.Body = io.NopCloser(bytes.NewReader(t.last))
 	return response, nil
 }
