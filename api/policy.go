@@ -110,5 +110,11 @@ func (c *call) putPrices() error {
 		return strictjson.Within("prices", err)
 	}
 	prices, index, err := c.s.o.Prices.Put(c.ctx(), c.actor(), wanted)
-	return c.result(index, err, http.StatusOK, append([]member{{"prices", prices}}, warnings(skipped.Warnings())...)...)
+	if err != nil {
+		return c.result(index, err, http.StatusOK)
+	}
+
+	unused := c.s.o.Prices.Unused(&request, c.s.o.Models.Backends())
+	notes := warnings(append(skipped.Warnings(), unused...))
+	return c.result(index, nil, http.StatusOK, append([]member{{"prices", prices}}, notes...)...)
 }

@@ -23,7 +23,7 @@ func Nearest(path string, known []string) string {
 	name = plain.Replace(strings.ToLower(name))
 	nearest, least := "", min(len(name)/4, 2)+1
 	for _, field := range known {
-		d := distance(name, plain.Replace(field))
+		d := Distance(name, plain.Replace(field))
 		if stem, _, ok := strings.Cut(field, "_"); ok && stem == strings.TrimSuffix(name, "s") { // model for model_ref
 			d = min(d, 1)
 		}
@@ -34,8 +34,8 @@ func Nearest(path string, known []string) string {
 	return nearest
 }
 
-// distance counts the insertions, deletions, substitutions and transpositions that turn a into b.
-func distance(a, b string) int {
+// Distance counts the insertions, deletions, substitutions and transpositions that turn a into b.
+func Distance(a, b string) int {
 	d := make([][]int, len(a)+1)
 	for i := range d {
 		d[i] = make([]int, len(b)+1)

@@ -47,22 +47,15 @@ func (r Rates) or(other Rates) Rates {
 	return Rates{cmp.Or(r.Input, other.Input), cmp.Or(r.CachedInput, other.CachedInput), cmp.Or(r.CacheWrite, other.CacheWrite), cmp.Or(r.Output, other.Output)}
 }
 
-// price returns the price that r stands for. Input for which there is no price costs as much as output, since it would be free.
+// price returns the price that r stands for. r must have the prices of input and output.
 func (r Rates) price() ModelPrice {
-	p := ModelPrice{CachedInput: r.CachedInput, CacheWrite: r.CacheWrite}
-	if r.Output != nil {
-		p.Output = *r.Output
-	}
-	if input := cmp.Or(r.Input, r.Output); input != nil {
-		p.Input = *input
-	}
-	return p
+	return ModelPrice{Input: *r.Input, CachedInput: r.CachedInput, CacheWrite: r.CacheWrite, Output: *r.Output}
 }
 
-// errNoPrice means that an entry has no price for tokens.
-var errNoPrice = errors.New("meter: the price list entry has no token price")
+// errNoPrice means that an entry lacks the price of input or of output.
+var errNoPrice = errors.New("meter: the price list entry lacks a token price")
 
-// Skipped are entries of the public list that were left out because they have no price for tokens.
+// Skipped are entries of the public list that were left out because they lack a price for tokens.
 type Skipped struct {
 	// Unpriced are models that work with tokens. They cost what the node knows of them otherwise, or the default price.
 	Unpriced []string
@@ -73,7 +66,7 @@ type Skipped struct {
 // Warnings says in words what was left out.
 func (s *Skipped) Warnings() (list []string) {
 	if len(s.Unpriced) > 0 {
-		list = append(list, "Skipped models that have no token price in the list: "+strings.Join(s.Unpriced, ", ")+".")
+		list = append(list, "Skipped models that lack a token price for input or output: "+strings.Join(s.Unpriced, ", ")+".")
 	}
 	if s.Others > 0 {
 		list = append(list, fmt.Sprintf("Skipped %d entries that aren't priced by tokens, such as image and speech models.",
@@ -82,7 +75,7 @@ func (s *Skipped) Warnings() (list []string) {
 	return list
 }
 
-// List converts the request to a PriceList. It refuses a model without a price, which would be free; only an entry of the public list is
+// List converts the request to a PriceList. It refuses a model without both prices, which would be free; only an entry of the public list is
 // skipped then. Errors name the field.
 func (r *PriceRequest) List() (l *PriceList, skipped Skipped, err error) {
 	l = &PriceList{AsOf: r.AsOf, Models: make(map[string]ModelPrice, len(r.Models))}
@@ -93,7 +86,7 @@ func (r *PriceRequest) List() (l *PriceList, skipped Skipped, err error) {
 		}
 		price, err := entry.price("models." + written)
 		switch {
-		case errors.Is(err, errNoPrice) && entry.Public():
+		case errors.Is(err, errNoPrice) && entry.fromPublicList():
 			if entry.byTokens() {
 				skipped.Unpriced = append(skipped.Unpriced, written)
 			} else {
@@ -113,19 +106,17 @@ func (r *PriceRequest) List() (l *PriceList, skipped Skipped, err error) {
 	if r.Default == nil {
 		return l, skipped, nil // Table names what is missing
 	}
-	switch l.Default, err = r.Default.price("default"); {
-	case errors.Is(err, errNoPrice):
+	l.Default, err = r.Default.price("default")
+	if errors.Is(err, errNoPrice) {
 		err = noPrice("default")
-	case err == nil && r.Default.Input == nil && r.Default.InputPerToken == nil:
-		l.Default.Input = 0 // which Table refuses: what any model may cost has to be said in full
 	}
 	return l, skipped, err
 }
 
 func noPrice(field string) error {
 	return fault.Invalid(field,
-		"A price is required; set input_usd_per_million and output_usd_per_million, or input_cost_per_token and "+
-			"output_cost_per_token.")
+		"Both prices are required; set input_usd_per_million and output_usd_per_million, or input_cost_per_token and "+
+			"output_cost_per_token. Write 0 for what is free, such as the output of an embedding model.")
 }
 
 func (r *ModelPriceRequest) price(field string) (*ModelPrice, error) {
@@ -134,7 +125,10 @@ func (r *ModelPriceRequest) price(field string) (*ModelPrice, error) {
 		return nil, err
 	}
 	base = r.Rates.or(base)
-	if base.Input == nil && base.Output == nil {
+	if r.Mode == "embedding" {
+		base.Output = cmp.Or(base.Output, new(0.0))
+	}
+	if base.Input == nil || base.Output == nil {
 		return nil, errNoPrice
 	}
 	if r.Long != nil {

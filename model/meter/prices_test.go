@@ -110,7 +110,8 @@ func TestPriceRequest(t *testing.T) {
 		return l, err
 	}
 	got, err := list(`"openai/deepseek-chat":{"input_cost_per_token":2.8e-07,"cache_read_input_token_cost":2.8e-08,"output_cost_per_token":0.00000042,"max_tokens":8192},
-		"a/dear":{"input_cost_per_token":0.999999999999999},"a/said":{"output_usd_per_million":2},"a/free":{"input_usd_per_million":0},"a/both":{"input_usd_per_million":1,"input_cost_per_token":0.5}`)
+		"a/dear":{"input_cost_per_token":0.999999999999999,"mode":"embedding"},"a/free":{"input_usd_per_million":0,"output_usd_per_million":0},
+		"a/both":{"input_usd_per_million":1,"input_cost_per_token":0.5,"output_cost_per_token":0}`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,21 +123,21 @@ func TestPriceRequest(t *testing.T) {
 		"openai/deepseek-chat": {InputNUSD: 280_000_000, CachedInputNUSD: 28_000_000, OutputNUSD: 420_000_000},
 		"a/dear":               {InputNUSD: 999_999_999_999_999, CachedInputNUSD: 999_999_999_999_999},
 		"a/free":               {},
-		"a/said":               {InputNUSD: 2_000_000_000, CachedInputNUSD: 2_000_000_000, OutputNUSD: 2_000_000_000}, // input is never free by omission
 		"a/both":               {InputNUSD: 1_000_000_000, CachedInputNUSD: 1_000_000_000},
 	}
 	if diff := cmp.Diff(want, table.Prices); diff != "" || table.Default.OutputNUSD != 30_000_000_000 {
 		t.Errorf("default %+v, %s", table.Default, diff)
 	}
 	half := meter.PriceRequest{Default: &meter.ModelPriceRequest{Rates: meter.Rates{Output: new(3.0)}}}
-	if l, _, err := half.List(); err != nil {
-		t.Error(err)
-	} else if _, err := l.Table(table.AsOf); !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] != "default.input_usd_per_million" {
+	if _, _, err := half.List(); !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] != "default" {
 		t.Errorf("a default price without one for input: %v", err)
 	}
 	for models, field := range map[string]string{
-		`"a/b":{}`:               "models.a/b",
-		`"a/b":{"input_cost":1}`: "models.a/b",
+		`"a/b":{}`:                                      "models.a/b",
+		`"a/b":{"input_usd_per_million":1}`:             "models.a/b",
+		`"a/b":{"output_usd_per_million":1}`:            "models.a/b",
+		`"a/b":{"input_cost_per_token":1e-6}`:           "models.a/b",
+		`"a/b":{"input_cost":1}`:                        "models.a/b",
 		`"a/b":{"cached_input_usd_per_million":1}`:      "models.a/b",
 		`"a/b":{"input_cost_per_token":-1}`:             "models.a/b.input_cost_per_token",
 		`"a/b":{"output_cost_per_token":1.1}`:           "models.a/b.output_cost_per_token",
@@ -156,10 +157,11 @@ func TestPriceRequest_PublicList(t *testing.T) {
 		"fallback_generalizations":{"rules":[{"pattern":".*"}]},
 		"claude-x":{"litellm_provider":"anthropic","mode":"chat","input_cost_per_token":3e-06,"cache_read_input_token_cost":3e-07,"cache_creation_input_token_cost":3.75e-06,
 			"output_cost_per_token":1.5e-05,"input_cost_per_token_above_200k_tokens":6e-06,"output_cost_per_token_above_200k_tokens":2.25e-05,"supports_vision":true},
-		"deepseek-x":{"litellm_provider":"deepseek","mode":"chat","input_cost_per_token":9e-06},
-		"deepseek/deepseek-x":{"litellm_provider":"deepseek","mode":"chat","input_cost_per_token":1e-06},
+		"deepseek-x":{"litellm_provider":"deepseek","mode":"chat","input_cost_per_token":9e-06,"output_cost_per_token":0},
+		"deepseek/deepseek-x":{"litellm_provider":"deepseek","mode":"chat","input_cost_per_token":1e-06,"output_cost_per_token":0},
 		"together_ai/org/x":{"litellm_provider":"together_ai","mode":"chat","input_cost_per_token":2e-06,"output_cost_per_token":2e-06},
-		"us.amazon.x-v1:0":{"litellm_provider":"bedrock_converse","mode":"chat","input_cost_per_token":4e-06},
+		"us.amazon.x-v1:0":{"litellm_provider":"bedrock_converse","mode":"embedding","input_cost_per_token":4e-06},
+		"half":{"litellm_provider":"openai","mode":"chat","input_cost_per_token":4e-06},
 		"dashscope/tiers":{"litellm_provider":"dashscope","mode":"chat","tiered_pricing":[{"range":[0,32000.0],"input_cost_per_token":1e-06,"output_cost_per_token":5e-06},
 			{"range":[32000.0,128000.0],"input_cost_per_token":2e-06,"output_cost_per_token":6e-06}]},
 		"dall-e-x":{"litellm_provider":"openai","mode":"image_generation","output_cost_per_image":0.04},
@@ -195,7 +197,7 @@ func TestPriceRequest_PublicList(t *testing.T) {
 	if diff := cmp.Diff(want, table.Prices); diff != "" {
 		t.Error(diff)
 	}
-	if !slices.Equal(skipped.Unpriced, []string{"github_copilot/x"}) || skipped.Others != 1 || len(skipped.Warnings()) != 2 {
+	if !slices.Equal(skipped.Unpriced, []string{"github_copilot/x", "half"}) || skipped.Others != 1 || len(skipped.Warnings()) != 2 {
 		t.Errorf("left out: %+v", skipped)
 	}
 	again, err := table.List().Table(table.AsOf)

@@ -51,6 +51,9 @@ func (p *PublicPrice) Public() bool {
 	return p.Mode != "" || p.Provider != "" || p.InputPerToken != nil || p.OutputPerToken != nil
 }
 
+// fromPublicList reports whether the entry has more of the public list than the names of its prices.
+func (p *PublicPrice) fromPublicList() bool { return p.Mode != "" || p.Provider != "" }
+
 // byTokens reports whether the model is one that services price by tokens.
 func (p *PublicPrice) byTokens() bool {
 	return slices.Contains([]string{"", "chat", "completion", "responses", "embedding"}, p.Mode)

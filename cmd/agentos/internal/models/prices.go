@@ -1,9 +1,10 @@
 package models
 
 import (
-	"cmp"
+	"context"
 	"encoding/json"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/objectfile"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model/meter"
 )
@@ -23,13 +25,13 @@ func modelsPricesCommand(a *cli.App) *cobra.Command {
 		Short: "Show or replace the price list of models",
 		Long: `Show or replace the price list of models. Prices are in US dollars per million tokens. The file may also
 be LiteLLM's public list (model_prices_and_context_window.json), or entries from it; those prices are in US dollars per
-token. A file without a default price keeps the current default. A model that is not in the list costs the price that
-the node knows for it, or else the default price.`,
+token. Each entry needs both prices, and its name is BACKEND/MODEL. A file without a default price keeps the current
+default. A model that is not in the list costs the price that the node knows for it, or else the default price.`,
 		Example: `  agentos models prices --output json > prices.json
   agentos models prices --file prices.json`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var wanted client.Prices
+			var wanted priceFile
 			if file != "" {
 				var err error
 				if wanted, err = readPrices(a, file); err != nil {
@@ -39,8 +41,7 @@ the node knows for it, or else the default price.`,
 			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
 				p, err := c.GetPrices(cmd.Context())
 				if err == nil && file != "" {
-					wanted.Default = cmp.Or(wanted.Default, p.Default)
-					p, err = c.PutPrices(cmd.Context(), wanted)
+					p, err = putPrices(cmd.Context(), c, wanted, p.Default)
 				}
 				if err != nil {
 					return err
@@ -65,53 +66,84 @@ the node knows for it, or else the default price.`,
 	return cmd
 }
 
-// readPrices reads a price list from a file. The prices are converted here, so that errors name the
-// file, and the request has only the prices of a public list.
-func readPrices(a *cli.App, file string) (client.Prices, error) {
+// priceFile is a price list as it is written. The node gets its entries unchanged, to tell those of the
+// public list from the user's own.
+type priceFile struct {
+	AsOf    *time.Time                 `json:"as_of,omitempty"`
+	Models  map[string]json.RawMessage `json:"models,omitempty"`
+	Default json.RawMessage            `json:"default,omitempty"`
+}
+
+// readPrices reads a price list from a file. It checks the list here, so that errors name the file.
+func readPrices(a *cli.App, file string) (list priceFile, err error) {
 	raw, err := a.ReadRequestFile(file)
 	if err != nil {
-		return client.Prices{}, err
+		return list, err
 	}
-	var list struct {
-		AsOf    *time.Time                 `json:"as_of"`
-		Models  map[string]json.RawMessage `json:"models"`
-		Default json.RawMessage            `json:"default"`
-	}
-	if list.Models = publicList(raw); list.Models == nil {
+
+	if list.Models = bareEntries(raw); list.Models == nil {
 		err = objectfile.Decode(raw, "prices", &list)
 	}
-	if err != nil {
-		return client.Prices{}, cli.UsageError("%s: %w", cli.SourceName(file), err)
+	if err == nil {
+		err = list.check()
 	}
-	request := meter.PriceRequest{AsOf: list.AsOf, Models: make(map[string]meter.ModelPriceRequest, len(list.Models))}
-	for name, raw := range list.Models {
-		if request.Models[name], err = priceOf(raw); err != nil {
-			return client.Prices{}, cli.UsageError("%s: %w", cli.SourceName(file), objectfile.Explain(strictjson.Within("models."+name, err)))
+	if err != nil {
+		return list, cli.UsageError("%s: %w", cli.SourceName(file), err)
+	}
+	return list, nil
+}
+
+// bareEntries returns the entries of a file that has nothing else, as LiteLLM's list does, or nil.
+func bareEntries(raw []byte) (entries map[string]json.RawMessage) {
+	if json.Unmarshal(raw, &entries) != nil && objectfile.Decode(raw, "", &entries) != nil {
+		return nil
+	}
+
+	for _, field := range []string{"prices", "models", "default", "as_of"} {
+		if entries[field] != nil {
+			return nil
 		}
 	}
-	if list.Default != nil {
-		price, err := priceOf(list.Default)
+	return entries
+}
+
+func (f priceFile) check() (err error) {
+	request := meter.PriceRequest{Models: make(map[string]meter.ModelPriceRequest, len(f.Models))}
+	for name, raw := range f.Models {
+		if request.Models[name], err = priceOf(raw); err != nil && name != "fallback_generalizations" {
+			return objectfile.Explain(strictjson.Within("models."+name, err))
+		}
+	}
+
+	if f.Default != nil {
+		price, err := priceOf(f.Default)
 		if err != nil {
-			return client.Prices{}, cli.UsageError("%s: %w", cli.SourceName(file), objectfile.Explain(strictjson.Within("default", err)))
+			return objectfile.Explain(strictjson.Within("default", err))
 		}
 		request.Default = &price
 	}
-	prices, skipped, err := request.List()
-	if err != nil {
-		return client.Prices{}, cli.UsageError("%s: %w", cli.SourceName(file), objectfile.Explain(err))
+
+	if _, _, err := request.List(); err != nil {
+		return objectfile.Explain(err)
 	}
-	for _, w := range skipped.Warnings() {
-		a.Say("warning: %s", cli.Escape(w))
-	}
-	return forClient(prices), nil
+	return nil
 }
 
-// publicList returns the entries of a file that is LiteLLM's list, which begins with a sample, or nil.
-func publicList(raw []byte) (models map[string]json.RawMessage) {
-	if json.Unmarshal(raw, &models) != nil || models["sample_spec"] == nil {
-		return nil
+// putPrices replaces the price list. A list without a default price gets currentDefault.
+func putPrices(ctx context.Context, c *cli.Conn, list priceFile, currentDefault *client.Price) (*client.Prices, error) {
+	if list.Default == nil {
+		list.Default = rawjson.MustMarshal(currentDefault)
 	}
-	return models
+
+	request := client.Request{Method: http.MethodPut, Path: "/v1/admin/prices", Body: map[string]priceFile{"prices": list}}
+	answer, err := c.Do(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+
+	var stored struct{ Prices client.Prices }
+	err = json.Unmarshal(answer.Body, &stored)
+	return &stored.Prices, err
 }
 
 // priceOf decodes one entry of a price list. Those of the public list say more about a model than its price; in any other, an
@@ -126,22 +158,4 @@ func priceOf(raw json.RawMessage) (p meter.ModelPriceRequest, err error) {
 	}
 	err = strictjson.DecodeKnown(raw, &own)
 	return meter.ModelPriceRequest{Rates: own.Rates, Long: own.Long}, err
-}
-
-func forClient(l *meter.PriceList) client.Prices {
-	price := func(p *meter.ModelPrice) *client.Price {
-		if p == nil {
-			return nil
-		}
-		same := client.Price{Input: p.Input, CachedInput: p.CachedInput, CacheWrite: p.CacheWrite, Output: p.Output}
-		for _, long := range p.Long {
-			same.Long = append(same.Long, client.LongPrice(long))
-		}
-		return &same
-	}
-	wanted := client.Prices{AsOf: l.AsOf, Models: make(map[string]client.Price, len(l.Models)), Default: price(l.Default)}
-	for name, p := range l.Models {
-		wanted.Models[name] = *price(&p)
-	}
-	return wanted
 }
