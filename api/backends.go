@@ -201,19 +201,13 @@ func (c *call) tiers(read storage.Read) ([]backend.Tier, error) {
 		return nil, err
 	}
 	c.index = index
+
+	var listed []model.Info
+	for _, b := range c.s.o.Models.Backends() {
+		listed = append(listed, b.Models...)
+	}
 	for i := range all {
-		t := &all[i]
-		if t.Set {
-			continue
-		}
-		t.Models = []string{}
-		for _, b := range c.s.o.Models.Backends() {
-			for _, m := range b.Models {
-				if slices.Contains(m.Tiers, t.Tier) && !m.Placeholder {
-					t.Models = append(t.Models, m.ID)
-				}
-			}
-		}
+		all[i].Resolve(listed)
 	}
 	return all, nil
 }

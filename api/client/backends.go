@@ -87,6 +87,9 @@ type Tier struct {
 	Set    bool     `json:"set"`
 	Models []string `json:"models"`
 	Canary *Canary  `json:"canary,omitempty"`
+	// ChatModels and EmbeddingModels are the models that calls use, built-in ones included. Only Tiers returns them.
+	ChatModels      []string `json:"chat_models,omitzero"`
+	EmbeddingModels []string `json:"embedding_models,omitzero"`
 }
 
 // Canary is a model that is tried first for a share of a tier's chat calls.

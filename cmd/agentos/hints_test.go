@@ -78,6 +78,8 @@ func TestEveryday(t *testing.T) {
 	t.Run("hints at keys", func(t *testing.T) { d.keyHints(t, "http://127.0.0.1:"+port) })
 	t.Run("bound workers", d.boundWorkers)
 	t.Run("charsets", d.charsets)
+	t.Run("price lists", d.priceLists)
+	t.Run("embedding backend", d.embeddingBackend)
 	t.Run("failed calls", d.failedCalls)
 	t.Run("deny rules", d.denyRules)
 	t.Run("warnings", d.warnings)

@@ -127,8 +127,51 @@ type Tier struct {
 	Set    bool          `json:"set"`
 	Models []string      `json:"models"`
 	Canary *model.Canary `json:"canary,omitempty"`
+	// ChatModels and EmbeddingModels are the models that calls use. Only the API's list has them.
+	ChatModels      []string `json:"chat_models,omitzero"`
+	EmbeddingModels []string `json:"embedding_models,omitzero"`
 	// Edition is the ETag of the settings of all tiers.
 	Edition string `json:"-"`
+}
+
+// Resolve completes a tier from the models that the backends list.
+func (t *Tier) Resolve(listed []model.Info) {
+	if !t.Set {
+		t.Models = []string{}
+		for _, m := range listed {
+			if slices.Contains(m.Tiers, t.Tier) && !m.Placeholder {
+				t.Models = append(t.Models, m.ID)
+			}
+		}
+	}
+
+	t.ChatModels = t.modelsFor(model.OpChat, listed)
+	t.EmbeddingModels = t.modelsFor(model.OpEmbed, listed)
+}
+
+// modelsFor returns the tier's models for an operation, or else the placeholders that stand in for them.
+// A model that no backend lists counts as a chat model.
+func (t *Tier) modelsFor(operation string, listed []model.Info) []string {
+	ids := []string{}
+	for _, id := range t.Models {
+		capabilities := []string{model.OpChat}
+		if i := slices.IndexFunc(listed, func(m model.Info) bool { return m.HasID(id) }); i >= 0 {
+			capabilities = listed[i].Capabilities
+		}
+		if slices.Contains(capabilities, operation) {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) > 0 {
+		return ids
+	}
+
+	for _, m := range listed {
+		if m.Placeholder && slices.Contains(m.Tiers, t.Tier) && slices.Contains(m.Capabilities, operation) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // Tiers returns all tiers. Models is nil where nothing is set.
