@@ -6,11 +6,11 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -45,7 +45,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 	}
 	stored, config, kept := membersOf(before.Config), maps.Clone(sent), ""
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
-		if isSecretMember(t.Kind, name) && equalJSON(sent[name], shown[name]) && !equalJSON(shown[name], stored[name]) {
+		if isSecretMember(t.Kind, name) && strictjson.Equal(sent[name], shown[name]) && !strictjson.Equal(shown[name], stored[name]) {
 			if name == "oauth" && found.usesOAuthMember() && bytes.Equal(before.Config, found.Config) {
 				return fault.Invalid("tool.config.oauth",
 					"The secret in config.oauth must be entered again, because this node can't decrypt it.")
@@ -69,7 +69,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 		delete(sent, harmless)
 		delete(shown, harmless)
 	}
-	if t.Kind != before.Kind || !maps.EqualFunc(sent, shown, equalJSON) {
+	if t.Kind != before.Kind || !maps.EqualFunc(sent, shown, strictjson.Equal) {
 		return fault.Invalid("tool.config."+kept,
 			"config.%s must be entered again, because the tool's URL or other connection settings have changed.", kept)
 	}
@@ -81,9 +81,4 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 func membersOf(object json.RawMessage) (members map[string]json.RawMessage) {
 	_ = json.Unmarshal(object, &members) // other values have none
 	return members
-}
-
-func equalJSON(a, b json.RawMessage) bool {
-	var x, y any
-	return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
 }

@@ -58,7 +58,7 @@ func (s Sealing) findSecrets(kind string, config json.RawMessage) plainSecrets {
 		name := strictjson.Unquote(quoted)
 		masked := maskMember(kind, name, value)
 		covered := s.URLs || name != "url"
-		if covered && masked != nil && !equalJSON(masked, value) {
+		if covered && masked != nil && !strictjson.Equal(masked, value) {
 			found.names = append(found.names, name)
 			found.values[position] = value
 			found.masks[position] = masked

@@ -3,7 +3,6 @@ package memory
 import (
 	"encoding/json"
 	"errors"
-	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // maxStepDoublings bounds the shift in byWords.
@@ -234,22 +234,33 @@ func tag(name string, value any) string {
 func metadataTags(members map[string]json.RawMessage) (tags []string) {
 	for name, raw := range members {
 		var value any
-		if json.Unmarshal(raw, &value) != nil {
+		if strictjson.UnmarshalExact(raw, &value) != nil {
 			continue
 		}
 		tags = append(tags, tag(name, value))
 		switch v := value.(type) {
-		case float64, bool:
+		case float64, json.Number, bool:
 			tags = append(tags, tag(name, string(raw)))
 		case string:
 			if v == "true" || v == "false" {
 				tags = append(tags, tag(name, v == "true"))
-			} else if n, err := strconv.ParseFloat(v, 64); err == nil && math.Abs(n) < 1<<53 && strings.Trim(v, "-.0123456789") == "" {
-				tags = append(tags, tag(name, n))
+			} else if number, ok := numberIn(v); ok {
+				tags = append(tags, tag(name, number))
 			}
 		}
 	}
 	return tags
+}
+
+// numberIn returns the number that a text of digits stands for.
+func numberIn(text string) (number any, ok bool) {
+	if strings.Trim(text, "-.0123456789") != "" {
+		return nil, false
+	}
+
+	number = strictjson.Number(text)
+	_, isFloat := number.(float64)
+	return number, isFloat || json.Valid([]byte(text))
 }
 
 func tagTerms(tags []string) (terms []fulltext.Term) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -50,6 +51,12 @@ type Result struct {
 	Value    json.RawMessage `json:"value"`
 	Metadata json.RawMessage `json:"metadata"`
 	Score    float64         `json:"score"`
+}
+
+// UnmarshalJSON implements json.Unmarshaler. It rounds no number, or a filter would match its neighbours.
+func (q *Query) UnmarshalJSON(text []byte) error {
+	type plain Query
+	return strictjson.UnmarshalExact(text, (*plain)(q))
 }
 
 func (q *Query) validate() error {

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -41,6 +42,12 @@ type Context struct {
 	SessionID string            `json:"session_id,omitempty"`
 	Labels    map[string]string `json:"labels,omitempty"`
 	Metadata  map[string]any    `json:"metadata,omitempty"`
+}
+
+// UnmarshalJSON implements json.Unmarshaler. It rounds no number of the metadata.
+func (c *Context) UnmarshalJSON(text []byte) error {
+	type plain Context
+	return strictjson.UnmarshalExact(text, (*plain)(c))
 }
 
 // Tooling restricts the tools of one run. A nil allowlist adds no restriction, an empty one allows no tools.

@@ -90,7 +90,7 @@ func (k Search) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, er
 
 	c := searchConfigOf(in.Tool)
 	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults), Screen: in.Screen}
-	if json.Unmarshal(in.Input, &q.Filters) != nil {
+	if strictjson.UnmarshalExact(in.Input, &q.Filters) != nil {
 		return nil, fault.Invalid("input", "The input must be an object with the field \"query\".")
 	}
 	q.Query, _ = q.Filters[queryArgument].(string)

@@ -5,13 +5,11 @@ package approval
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
-	"math"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 var argumentsName = regexp.MustCompile(`(?i)input|args|argument|param|payload|edit|modif|overrid|patch`)
@@ -79,25 +77,7 @@ func (m Member) carriesArguments(names map[string]bool) bool {
 
 // SameInput reports whether two inputs are the same JSON value, however they are formatted.
 func SameInput(a, b json.RawMessage) bool {
-	return bytes.Equal(a, b) || len(a) > 0 && len(b) > 0 && equal(decode(a), decode(b))
-}
-
-func equal(a, b any) bool {
-	switch a := a.(type) {
-	case map[string]any:
-		b, ok := b.(map[string]any)
-		return ok && maps.EqualFunc(a, b, equal)
-	case []any:
-		b, ok := b.([]any)
-		return ok && slices.EqualFunc(a, b, equal)
-	case json.Number:
-		b, ok := b.(json.Number)
-		x, errX := a.Float64()
-		y, errY := b.Float64()
-		// Beyond 2^53, different integers have the same float.
-		return ok && (a == b || errX == nil && errY == nil && x == y && math.Abs(x) < 1<<53)
-	}
-	return a == b
+	return bytes.Equal(a, b) || strictjson.Equal(a, b)
 }
 
 // Code returns the end of a call's id, by which a decision in words names the call. Without it, a

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"math"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/negotiation"
 )
 
@@ -107,7 +107,7 @@ func (h *Host) Accept(asked *run.Request) (req run.Request, err error) {
 		p.ReasoningEffort = ""
 	}
 	if h.sendsSchema() {
-		if len(req.OutputSchema) > 0 && !sameJSON(req.OutputSchema, h.OutputSchema) {
+		if len(req.OutputSchema) > 0 && !strictjson.Equal(req.OutputSchema, h.OutputSchema) {
 			return req, fault.Invalid("output_schema",
 				"The offer for this agent does not allow a custom output_schema; omit the field.")
 		}
@@ -118,11 +118,6 @@ func (h *Host) Accept(asked *run.Request) (req run.Request, err error) {
 		req.Tooling, err = builtinTooling(req.Tooling, h.ExplicitTooling)
 	}
 	return req, err
-}
-
-func sameJSON(a, b json.RawMessage) bool {
-	var x, y any
-	return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
 }
 
 // builtinTooling returns what asked says about the built-in tools. Any effect on one of the host's own

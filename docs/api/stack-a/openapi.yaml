@@ -10068,6 +10068,8 @@ components:
         tier: {type: string}
         set: {type: boolean, description: "An operator has decided on the models. Otherwise each connected backend serves the tier by one model."}
         models: {type: array, items: {type: string}, description: "With their backends, in the order in which they are tried."}
+        chat_models: {type: array, items: {type: string}, description: "In a list, the models that chat calls use: those of `models`, or else the built-in model."}
+        embedding_models: {type: array, items: {type: string}, description: "The same for embeddings."}
         canary: {$ref: "#/components/schemas/Canary"}
     Canary:
       type: object
@@ -10404,6 +10406,7 @@ components:
             bytes: {type: integer, format: int64}
             index: {type: integer, format: int64}
             duration_ms: {type: integer, format: int64}
+            versioned: {type: boolean, description: "The bucket keeps deleted backups as old versions, unless a lifecycle rule removes them."}
             expiry_failure: {type: string, description: Why older backups could not be deleted afterwards.}
             expiry_conflict: {type: boolean, description: True if the cause is a conflict with another copy of the cluster.}
         last_failure:

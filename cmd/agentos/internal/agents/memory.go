@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/documents"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 func memoryCommand(a *cli.App) *cobra.Command {
@@ -103,7 +104,7 @@ func memoryPutCommand(a *cli.App) *cobra.Command {
 				return cli.UsageError("--value must be valid JSON; put strings in quotes: --value '\"text\"'")
 			}
 			var about map[string]any
-			if metadata != "" && json.Unmarshal([]byte(metadata), &about) != nil {
+			if metadata != "" && strictjson.UnmarshalExact([]byte(metadata), &about) != nil {
 				return cli.UsageError("--metadata must be a JSON object")
 			}
 			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {

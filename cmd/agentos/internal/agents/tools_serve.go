@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // serveFlags are the flags of tools serve.
@@ -284,7 +284,7 @@ func sayIgnored(a *cli.App, there, given *client.Tool) {
 	if given.Description != "" && given.Description != there.Description {
 		ignored = append(ignored, "--description")
 	}
-	if given.InputSchema != nil && !sameJSON(given.InputSchema, there.InputSchema) {
+	if given.InputSchema != nil && !strictjson.Equal(given.InputSchema, there.InputSchema) {
 		ignored = append(ignored, "--input-schema")
 	}
 	if given.Idempotent && !there.Idempotent {
@@ -298,11 +298,6 @@ func sayIgnored(a *cli.App, there, given *client.Tool) {
 			"definition:", there.ID, strings.Join(ignored, ", "))
 		fmt.Fprintf(a.Err, "  agentos tools get %s --output json > tool.json\n  agentos tools put %s --file tool.json\n", there.ID, there.ID)
 	}
-}
-
-func sameJSON(a, b json.RawMessage) bool {
-	var x, y any
-	return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
 }
 
 // warnOfEntitlement says what to type if the tenant may not use its own tool.

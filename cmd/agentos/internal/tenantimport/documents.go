@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/api/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // The keys of a loaded file's passages depend on its headings and its text. A passage that the tenant
@@ -60,7 +61,7 @@ func (d *documents) add(v value) {
 	}
 
 	var metadata map[string]any
-	_ = json.Unmarshal(v.Metadata, &metadata) // its put refuses anything but an object
+	_ = strictjson.UnmarshalExact(v.Metadata, &metadata) // its put refuses anything but an object
 	source := docload.Source(v.Key, metadata)
 
 	if d.files[fileKey] == nil && source == "" {
@@ -80,7 +81,7 @@ func (d *documents) add(v value) {
 // hash returns the hash of a passage, which doesn't depend on how its JSON is written.
 func (d *documents) hash(text json.RawMessage, metadata map[string]any) uint64 {
 	var decoded any
-	_ = json.Unmarshal(text, &decoded) // it is valid
+	_ = strictjson.UnmarshalExact(text, &decoded) // it is valid
 
 	content := []any{decoded}
 	if len(metadata) > 0 {
