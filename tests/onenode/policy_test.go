@@ -111,7 +111,7 @@ func TestPrices(t *testing.T) {
 		"prices":            `{}`,
 		"prices.default":    `{"prices":{"models":{}}}`,
 		"prices.models.a/b": `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1},"models":{"a/b":{"input_cost":1}}}}`,
-		"prices.models.a/b.input_usd_per_million":  `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1},"models":{"a/b":{"input_usd_per_million":-1}}}}`,
+		"prices.models.a/b.input_usd_per_million":  `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1},"models":{"a/b":{"input_usd_per_million":-1,"output_usd_per_million":1}}}}`,
 		"prices.default.output_usd_per_million":    `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1e300}}}`,
 		"prices.models.a/b.output_usd_per_million": `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1},"models":{"a/b":{"output_usd_per_million":"1"}}}}`,
 	} {
