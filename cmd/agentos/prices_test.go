@@ -28,6 +28,7 @@ func (d trial) priceLists(t *testing.T) {
 	put(0, `{"gpt-4o": {`+public+`, "output_cost_per_token": 1e-5}, "new": {`+public+`, "mode": "embedding"}}`,
 		"openai/gpt-4o", "openai/new", "!warning")
 	put(0, `{"gpt-4o": {`+public+`}}`, "lack a token price for input or output: gpt-4o", "!openai/gpt-4o")
+	put(0, `{"echo-1": {"litellm_provider": "Builtin", "input_cost_per_token": 0, "output_cost_per_token": 0}}`, "is not used")
 	put(2, "modles: {builtin/echo-1: "+both+"}", "modles")
 
 	put(0, before, "!warning")

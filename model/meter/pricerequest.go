@@ -52,7 +52,7 @@ func (r Rates) price() ModelPrice {
 	return ModelPrice{Input: *r.Input, CachedInput: r.CachedInput, CacheWrite: r.CacheWrite, Output: *r.Output}
 }
 
-// errNoPrice means that an entry lacks the price of input or of output.
+// errNoPrice is in the chain of an error if an entry lacks the price of input or of output.
 var errNoPrice = errors.New("meter: the price list entry lacks a token price")
 
 // Skipped are entries of the public list that were left out because they lack a price for tokens.
@@ -93,8 +93,6 @@ func (r *PriceRequest) List() (l *PriceList, skipped Skipped, err error) {
 				skipped.Others++
 			}
 			continue
-		case errors.Is(err, errNoPrice):
-			return nil, skipped, noPrice("models." + written)
 		case err != nil:
 			return nil, skipped, err
 		}
@@ -107,16 +105,13 @@ func (r *PriceRequest) List() (l *PriceList, skipped Skipped, err error) {
 		return l, skipped, nil // Table names what is missing
 	}
 	l.Default, err = r.Default.price("default")
-	if errors.Is(err, errNoPrice) {
-		err = noPrice("default")
-	}
 	return l, skipped, err
 }
 
 func noPrice(field string) error {
 	return fault.Invalid(field,
 		"Both prices are required; set input_usd_per_million and output_usd_per_million, or input_cost_per_token and "+
-			"output_cost_per_token. Write 0 for what is free, such as the output of an embedding model.")
+			"output_cost_per_token. Write 0 for what is free, such as the output of an embedding model.").Because(errNoPrice)
 }
 
 func (r *ModelPriceRequest) price(field string) (*ModelPrice, error) {
@@ -128,9 +123,16 @@ func (r *ModelPriceRequest) price(field string) (*ModelPrice, error) {
 	if r.Mode == "embedding" {
 		base.Output = cmp.Or(base.Output, new(0.0))
 	}
-	if base.Input == nil || base.Output == nil {
-		return nil, errNoPrice
+
+	switch {
+	case base.Input == nil && base.Output == nil:
+		return nil, noPrice(field)
+	case base.Input == nil:
+		return nil, noPrice(field + ".input_usd_per_million")
+	case base.Output == nil:
+		return nil, noPrice(field + ".output_usd_per_million")
 	}
+
 	if r.Long != nil {
 		long = r.Long
 	}

@@ -129,14 +129,14 @@ func TestPriceRequest(t *testing.T) {
 		t.Errorf("default %+v, %s", table.Default, diff)
 	}
 	half := meter.PriceRequest{Default: &meter.ModelPriceRequest{Rates: meter.Rates{Output: new(3.0)}}}
-	if _, _, err := half.List(); !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] != "default" {
+	if _, _, err := half.List(); !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] != "default.input_usd_per_million" {
 		t.Errorf("a default price without one for input: %v", err)
 	}
 	for models, field := range map[string]string{
 		`"a/b":{}`:                                      "models.a/b",
-		`"a/b":{"input_usd_per_million":1}`:             "models.a/b",
-		`"a/b":{"output_usd_per_million":1}`:            "models.a/b",
-		`"a/b":{"input_cost_per_token":1e-6}`:           "models.a/b",
+		`"a/b":{"input_usd_per_million":1}`:             "models.a/b.output_usd_per_million",
+		`"a/b":{"output_usd_per_million":1}`:            "models.a/b.input_usd_per_million",
+		`"a/b":{"input_cost_per_token":1e-6}`:           "models.a/b.output_usd_per_million",
 		`"a/b":{"input_cost":1}`:                        "models.a/b",
 		`"a/b":{"cached_input_usd_per_million":1}`:      "models.a/b",
 		`"a/b":{"input_cost_per_token":-1}`:             "models.a/b.input_cost_per_token",

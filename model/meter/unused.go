@@ -13,16 +13,19 @@ import (
 // maxUnused limits the entries that one put names as unused.
 const maxUnused = 20
 
-// Unused warns of the operator's own entries that match no model of a backend, and names the closest models.
+// Unused warns of the entries that match no model of a backend, and names the closest models.
+// An entry of the public list counts only if it differs from a model's name in case.
 func (p *Prices) Unused(r *PriceRequest, backends []model.Backend) (warnings []string) {
 	connected := p.connect(r, backends)
 	initial := DefaultTable().Prices
 
 	unused := 0
-	for _, name := range slices.Sorted(maps.Keys(r.Models)) {
-		entry := r.Models[name]
+	for _, written := range slices.Sorted(maps.Keys(r.Models)) {
+		provider := r.Models[written].Provider
+		name := PublicName(written, provider)
 		_, isInitial := initial[name]
-		if entry.fromPublicList() || isInitial || slices.Contains(notModels(), name) || connected.matches(name) {
+		isForOthers := provider != "" && !connected.folded[strings.ToLower(name)] // most of the public list is
+		if isForOthers || isInitial || slices.Contains(notModels(), name) || connected.matches(name) {
 			continue
 		}
 
@@ -49,12 +52,13 @@ func (p *Prices) Unused(r *PriceRequest, backends []model.Backend) (warnings []s
 type connectedModels struct {
 	ids      []string
 	names    map[string]bool // by which an entry applies to a model; see Meter.listedPrice
+	folded   map[string]bool // the same names in lower case
 	unlisted map[string]bool // the names, without their backends, of the models that have no entry
 	unknown  map[string]bool // the backends that haven't reported their models
 }
 
 func (p *Prices) connect(r *PriceRequest, backends []model.Backend) connectedModels {
-	c := connectedModels{names: map[string]bool{}, unlisted: map[string]bool{}, unknown: map[string]bool{}}
+	c := connectedModels{names: map[string]bool{}, folded: map[string]bool{}, unlisted: map[string]bool{}, unknown: map[string]bool{}}
 	hasEntry := func(name string) bool {
 		_, ok := r.Models[name]
 		return ok
@@ -70,6 +74,7 @@ func (p *Prices) connect(r *PriceRequest, backends []model.Backend) connectedMod
 			c.ids = append(c.ids, id)
 			for _, name := range names {
 				c.names[name] = true
+				c.folded[strings.ToLower(name)] = true
 			}
 			if !slices.ContainsFunc(names, hasEntry) {
 				c.unlisted[m.Model] = true

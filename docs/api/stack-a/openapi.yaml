@@ -10558,12 +10558,12 @@ components:
               maxProperties: 10000
               additionalProperties:
                 type: object
-                description: An entry without a price for input or output is refused, unless it is one of LiteLLM's list. Only such an entry may have further fields.
+                description: An entry that lacks the price of input or of output is refused, unless it is one of LiteLLM's list. Only such an entry may have further fields.
                 properties:
-                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, x-agentos-default: 0, description: Left out beside a price for output it is the same as that.}
+                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, description: Required unless `input_cost_per_token` is given.}
                   cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   cache_write_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
-                  output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0}
+                  output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, description: Required unless `output_cost_per_token` is given.}
                   long_context:
                     type: array
                     nullable: true
