@@ -60,8 +60,8 @@ func (e *electionTimer) check() time.Duration {
 		return 0
 	}
 
+	s.setRaftTimeouts(relaxed, relaxed) // for a candidate's further rounds, which slow disks need
 	if s.raft.State() == raft.Follower {
-		s.setRaftTimeouts(relaxed, relaxed)
 		s.setRaftTimeouts(timeout, timeout)
 	}
 	return timeout - timeout/5 // the next check must not be late for a contact that comes at once

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
 )
@@ -193,6 +195,38 @@ func TestIdle_ReturnedFollowerLearnsOfCommit(t *testing.T) {
 			if got, want := away.store.Status().Applied, leader.store.LastIndex(); got != want {
 				t.Errorf("round %d: the member has applied the entry %d, want %d", round, got, want)
 			}
+		}
+	})
+}
+
+// A round of an election takes several syncs. If every round were as short as the first one, voters with
+// slow disks would never agree on a leader.
+func TestElection_SlowDisks(t *testing.T) {
+	onlySimulate(t, func(t *testing.T) {
+		reg := storage.NewRegistry()
+		count := counter(reg)
+
+		var disks []*slowFS
+		c := mustCluster(t, 3, reg, func(_ int, o *replica.Options) {
+			disk := newSlowFS()
+			disk.FS = vfs.NewMem()
+			disks = append(disks, disk)
+
+			o.Dir, o.FS = "node", disk
+			o.Fast = false
+			o.RequestTimeout = time.Minute
+			o.Upgraded = func(storage.Reader) bool { return true }
+		})
+		<-time.After(2 * time.Second)
+
+		leader, others := c.leader(t)
+		for _, disk := range disks {
+			disk.by.Store(int64(260 * time.Millisecond))
+		}
+		c.isolate(leader.id, others[0].id, others[1].id)
+
+		if _, _, err := count.Do(t.Context(), others[0].store, "", "key"); err != nil {
+			t.Errorf("got %v, want a write at a new leader", err)
 		}
 	})
 }

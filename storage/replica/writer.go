@@ -49,7 +49,7 @@ func (l *leadership) run(leads <-chan bool) error {
 		}
 		l.proposals = l.s.queue.urgentFirst(l.proposals)
 		if len(l.proposals) == 0 {
-			l.commits.notify(l.s.raft.CommitIndex()) // it may be of a barrier, or of a change of the members
+			l.announceCommit()
 			select {
 			case <-l.s.queue.wake:
 			case <-leads:
@@ -69,6 +69,14 @@ func (l *leadership) run(leads <-chan bool) error {
 		if err := l.evaluateGroup(); err != nil {
 			return err
 		}
+	}
+}
+
+// announceCommit tells the followers of a commit that may be of a barrier, or of a change of the members.
+func (l *leadership) announceCommit() {
+	index := l.s.raft.CommitIndex()
+	if l.s.raft.CurrentTerm() == l.term { // otherwise the index may be that of the next leader's entry
+		l.commits.notify(index)
 	}
 }
 
