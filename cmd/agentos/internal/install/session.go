@@ -171,7 +171,7 @@ func (s *session) validate(join []string) error {
 	if s.m.NameOf(s.options.JoinSecretFile) == "" {
 		return cli.Fail(cli.ExitUsage, fmt.Errorf("join_secret_file must be a file below %s", s.m.Dir), "remove it from "+s.m.Config)
 	}
-	return nil
+	return s.checkUnit()
 }
 
 // hideFromGit keeps the keys out of a repository that the directory may be in.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -55,4 +57,33 @@ func systemctl(ctx context.Context, args ...string) error {
 		return fmt.Errorf("systemctl %s: %w: %s", args[0], err, strings.TrimSpace(string(out)))
 	}
 	return nil
+}
+
+// UnitMayWrite reports whether the service can write to a directory, as far as its unit tells.
+func (m *Machine) UnitMayWrite(dir string) bool {
+	if !m.HasUnit() || unitProperty("ProtectSystem") != "strict" {
+		return true
+	}
+
+	within := func(parent string) bool {
+		relative, err := filepath.Rel(strings.TrimLeft(parent, "-+"), dir)
+		return err == nil && filepath.IsLocal(relative)
+	}
+	return within(packageData) || slices.ContainsFunc(strings.Fields(unitProperty("ReadWritePaths")), within)
+}
+
+// UnitMayBind reports whether the service can listen on a port, as far as its unit tells.
+func (m *Machine) UnitMayBind(port int) bool {
+	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_unprivileged_port_start")
+	lowest, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	if port == 0 || port >= lowest || !m.HasUnit() {
+		return true
+	}
+	return strings.Contains(unitProperty("AmbientCapabilities"), "cap_net_bind_service")
+}
+
+// unitProperty returns a property of the unit with its drop-ins, or "".
+func unitProperty(name string) string {
+	out, _ := exec.Command("systemctl", "show", "--value", "--property="+name, serviceName).Output()
+	return strings.TrimSpace(string(out))
 }

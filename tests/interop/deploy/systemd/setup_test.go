@@ -31,6 +31,7 @@ func TestSystemd_SetUp(t *testing.T) {
 	for _, name := range []string{"a", "b", "c", "d"} {
 		s.installOn(name)
 	}
+	s.refuseWhatTheUnitForbids()
 	s.guide("install.md", "2. Create the cluster")
 	s.guide("install.md", "4. Check it")
 	s.awaitMembers()
@@ -69,6 +70,19 @@ func (s *setUp) installOn(name string) {
 
 	m.Receive(debOf(deploytest.CurrentVersion), guidePackage)
 	s.follow(likewise(deploytest.Section(s.t, "install.md", "1. Install the package", "console"), name))
+}
+
+// refuseWhatTheUnitForbids checks that create names the unit's limits before it writes a key.
+func (s *setUp) refuseWhatTheUnitForbids() {
+	a := s.machines["a"]
+	a.Run("sudo cp -p /etc/agentos/node.yaml /tmp/node.yaml")
+
+	for line, remedy := range map[string]string{"api_listen: :443": "CAP_NET_BIND_SERVICE", "data_dir: store": "ReadWritePaths=/etc/agentos/store"} {
+		a.Run("echo '" + line + "' | sudo tee /etc/agentos/node.yaml")
+		a.Run("! sudo agentos cluster create --organization acme a.acme.internal 2>/tmp/refusal && grep " + remedy + " /tmp/refusal")
+		a.Run("sudo test ! -e /etc/agentos/keys")
+	}
+	a.Run("sudo cp -p /tmp/node.yaml /etc/agentos/node.yaml")
 }
 
 func (s *setUp) write(machine, name, text string) {
