@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -75,7 +74,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		AuditRetention:   w.auditRetention,
 		Observe:          w.metrics.Request,
 		Dependencies:     n.dependencies,
-		Behind:           func() error { return cmp.Or(n.behind(), n.w.clock.Verdict().Err()) },
+		Behind:           n.behind,
 		CheckClock:       n.checkClock,
 		Diverged:         w.store.Diverged,
 		Executor:         n.newExecutor(),

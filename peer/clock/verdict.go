@@ -47,7 +47,7 @@ func (v Verdict) Err() error {
 		return nil
 	}
 	return fault.New(fault.Unavailable, "This node has a wrong clock: %s the cluster's. Use another node until the clock is set.",
-		Describe(v.Ahead)).With("service", "node").After(time.Second)
+		Describe(v.Ahead)).With("service", "clock").After(time.Second)
 }
 
 // Agree reports whether two clocks with that difference agree.

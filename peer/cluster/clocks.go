@@ -97,5 +97,5 @@ func (m *Membership) checkJoinerClock(ctx context.Context) error {
 	}
 	return fault.New(fault.Unavailable,
 		"The new machine's clock is %s the cluster's. Set the clock that is wrong, and try again; the token is still valid.",
-		clock.Describe(ahead)).With("service", "clock")
+		clock.Describe(ahead)).With("service", "join")
 }

@@ -211,6 +211,9 @@ func (m *Membership) CreateSetup(ctx context.Context, correlationID string, r Se
 	if err := r.validate(); err != nil {
 		return nil, err
 	}
+	if err := m.o.Clock.Await(ctx).Err(); err != nil { // this member would refuse the token
+		return nil, err
+	}
 	if err := m.o.Status().Setup.CheckSeal(); err != nil {
 		return nil, err
 	}

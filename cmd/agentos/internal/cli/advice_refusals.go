@@ -89,6 +89,8 @@ func unavailableHint(e *fault.Error) string {
 		return "agentos cluster status shows which members are down"
 	case service == "disk":
 		return "agentos cluster status shows which disks are full; to free space, see the runbook AgentOSDiskFull"
+	case service == "clock":
+		return "agentos cluster status names the member; set its clock, or use a context from another member"
 	case peer != "":
 		return "agentos peers check " + ShellQuote(peer) + adminKey + " diagnoses the connection to the peer"
 	case slices.Contains([]string{"", "node", "cluster", "session", "worker"}, service):
