@@ -103,8 +103,9 @@ func (a *answer) readWhole(resp *transport.Response) error {
 func (a *answer) readStream(resp *transport.Response) error {
 	var e event
 	stream := bufio.NewReader(resp)
+	var buffer []byte
 	for {
-		f, err := readFrame(stream)
+		f, err := readFrame(stream, buffer)
 		switch {
 		case errors.Is(err, io.EOF) && a.stop != "":
 			return a.judge()
@@ -116,6 +117,7 @@ func (a *answer) readStream(resp *transport.Response) error {
 			return err
 		}
 
+		buffer = f.Payload
 		e = event{}
 		if err := resp.DecodeChunk(f.Payload, &e); err != nil {
 			return err

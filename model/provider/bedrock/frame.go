@@ -26,9 +26,9 @@ func (f frame) header(name string) string {
 	return string(value)
 }
 
-// readFrame reads the next frame. It returns io.EOF at the end of the stream, io.ErrUnexpectedEOF
-// within a frame, and errFrame for anything that is no frame.
-func readFrame(stream *bufio.Reader) (frame, error) {
+// readFrame reads the next frame, whose payload reuses buffer. It returns io.EOF at the end of the
+// stream, io.ErrUnexpectedEOF within a frame, and errFrame for anything that is no frame.
+func readFrame(stream *bufio.Reader, buffer []byte) (frame, error) {
 	lengths, err := stream.Peek(8) // of the frame, and of its headers
 	if errors.Is(err, io.EOF) && len(lengths) > 0 {
 		return frame{}, io.ErrUnexpectedEOF
@@ -41,7 +41,7 @@ func readFrame(stream *bufio.Reader) (frame, error) {
 	}
 
 	source := frameSource{Reader: stream}
-	message, err := eventstream.NewDecoder().Decode(io.LimitReader(&source, maxFrame), nil)
+	message, err := eventstream.NewDecoder().Decode(io.LimitReader(&source, maxFrame), buffer)
 	switch {
 	case err == nil:
 		return frame(message), nil
