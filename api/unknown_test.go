@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/schedule"
@@ -16,8 +17,13 @@ import (
 // Requirements: Q1.
 func TestUnknown_NamesTheNearest(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, checkNamesTheNearest)
+}
+
+func checkNamesTheNearest(t *testing.T) {
 	w := newWorld(t, nil)
 	admin, _ := w.key("tnt_a", tenancy.RolePlatformAdmin)
+	synctest.Wait() // the node's session opens in the background
 
 	const runs, input, hook = "POST /v1/agents/agt_a/runs", `{"input":{"text":"/say x"},`, `"url":"https://example.com/"`
 	for _, c := range []struct{ operation, body, field, nearest string }{
