@@ -102,7 +102,7 @@ func TestOutsideAgent_OAuth(t *testing.T) {
 
 	wantRefusal(`"grant":"personal"`, "must be client_credentials")
 	wantRefusal(`"grant":"client_credentials"`, "token_url")
-	gate.SetCard(a2aserver.Card("Plans trips.", a2aserver.Start(t).URL))
+	gate.SetCard(a2aserver.Card("Plans trips.", "http://other.invalid"))
 	wantRefusal(gate.validOAuth(), "OAuth tokens go only to the host")
 
 	gate.SetCard("")

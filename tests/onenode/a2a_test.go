@@ -213,7 +213,7 @@ func TestOutsideAgent_Cards(t *testing.T) {
 	other := a2aserver.Start(t)
 	for card, want := range map[string]string{
 		a2aserver.Card(strings.Repeat("x", 256<<10), v.remote.URL): "larger than 256 KiB",
-		a2aserver.Card("Plans trips.", other.URL+"/rpc"):           "this tool is not allowed to call",
+		a2aserver.Card("Plans trips.", "http://other.invalid/rpc"): "this tool is not allowed to call",
 		"<html>": "Invalid A2A agent card",
 	} {
 		v.remote.SetCard(card)
