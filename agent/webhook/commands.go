@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -51,6 +52,8 @@ func Define(reg *storage.Registry) *Commands {
 	tenancy.Derived.Declare(reg,
 		"tenant/{tenant}/webhook-any/",
 		"tenant/{tenant}/webhook-open/{webhook}",
+		"tenant/{tenant}/webhook-held/{webhook}/{event}",
+		"tenant/{tenant}/webhook-dropped/{webhook}",
 		dueKeys+"{ms}/{tenant}/{webhook}/{event}",
 	)
 	return c
@@ -80,6 +83,9 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putDone, error) {
 	switch {
 	case err == nil:
 		a.Webhook.Sealed = former.Sealed
+		if former.Status == Active { // the put that resumes a webhook keeps the count, so that it can be seen
+			tx.Delete(droppedKey(a.TenantID, a.Webhook.ID))
+		}
 	case !fault.Is(err, fault.NotFound):
 		return putDone{}, err
 	default: // an old store may still have deliveries of a deleted webhook
@@ -87,7 +93,17 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putDone, error) {
 	}
 	tx.Set(anyKey(a.TenantID), nil)
 	created, err := c.table.Put(tx, a.By, &a.Webhook, map[string]any{"url": a.Webhook.URL})
-	return putDone{a.Webhook.Webhook, created}, err
+	if err != nil {
+		return putDone{}, err
+	}
+
+	if _, err := c.release(tx, a.TenantID, a.Webhook.ID); err != nil {
+		return putDone{}, err
+	}
+
+	done := putDone{a.Webhook.Webhook, created}
+	done.Webhook.Dropped, err = readDropped(tx, a.TenantID, a.Webhook.ID)
+	return done, err
 }
 
 type removeArgs struct {
@@ -106,6 +122,8 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err e
 // deleteDeliveries deletes a webhook's deliveries. The sender removes their entries from the index.
 func deleteDeliveries(tx storage.Tx, tenantID, webhookID string) {
 	tx.Delete(openKey(tenantID, webhookID))
+	tx.Delete(droppedKey(tenantID, webhookID))
+	tx.DeleteRange(storage.Prefix(heldKey(tenantID, webhookID, "")))
 	tx.DeleteRange(storage.Prefix(deliveryKey(tenantID, webhookID, "")))
 }
 
@@ -135,22 +153,34 @@ func Notify(tx storage.Tx, tenantID string, news func() (*News, error)) error {
 	if err != nil {
 		return err
 	}
-	hooks = slices.DeleteFunc(hooks, func(w *stored) bool { return !w.wants(n) })
+	hooks = slices.DeleteFunc(hooks, func(w *stored) bool {
+		lost := w.Status == Paused && feature.SafeDefaults.Require(tx) != nil // an older leader would release nothing
+		return lost || !w.wants(n)
+	})
 	data, err := shareLabels(tx, tenantID, n, len(hooks))
 	if err != nil {
 		return err
 	}
 	for _, w := range hooks {
-		if _, err := count(tx, tenantID, w.ID, 1); err != nil {
-			return err
-		}
 		d := &storedDelivery{Delivery: Delivery{ID: n.EventID, WebhookID: w.ID, Type: n.Type, Status: Pending, Timestamp: n.Time, Data: data, Attempts: []Attempt{}}}
 		d.Buyer = n.Buyer
-		if err := d.save(tx, tenantID, tx.Now()); err != nil {
+		if err := d.create(tx, tenantID, w.Status); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// create stores a new delivery to a webhook with a status.
+func (d *storedDelivery) create(tx storage.Tx, tenantID, status string) error {
+	if status == Paused {
+		return d.hold(tx, tenantID)
+	}
+
+	if _, err := count(tx, tenantID, d.WebhookID, 1); err != nil {
+		return err
+	}
+	return d.save(tx, tenantID, tx.Now())
 }
 
 func openKey(tenantID, webhookID string) string {
@@ -303,7 +333,16 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 	if err != nil {
 		return none, err
 	}
-	if open >= MaxOpen && why == "" { // not in Notify, whose command has no room for many webhooks
+
+	catchingUp := false
+	if why == "" {
+		if catchingUp, err = c.release(tx, e.TenantID, e.WebhookID); err != nil {
+			return none, err
+		}
+	}
+
+	recovers := catchingUp && d.Status == Delivered
+	if open >= MaxOpen && why == "" && !recovers { // not in Notify, whose command has no room for many webhooks
 		why = fmt.Sprintf("%d deliveries are pending.", open)
 	}
 	if why != "" {
@@ -334,6 +373,7 @@ func (c *Commands) evalRedeliver(tx storage.Tx, a redeliverArgs) (Delivery, erro
 			return Delivery{}, err
 		}
 	}
+	d.unhold(tx, a.TenantID)
 	d.Status, d.Tries = Pending, 0
 	if err := d.save(tx, a.TenantID, tx.Now()); err != nil {
 		return Delivery{}, err

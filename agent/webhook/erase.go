@@ -30,6 +30,7 @@ func EraseDelivery(tx storage.Tx, tenantID, key string) error {
 
 	tx.Delete(key)
 	tx.Delete(d.due(tenantID))
+	d.unhold(tx, tenantID)
 	if d.Status == Pending {
 		_, err = count(tx, tenantID, d.WebhookID, -1)
 	}

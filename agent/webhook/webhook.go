@@ -37,11 +37,12 @@ type Webhook struct {
 	Events   []string          `json:"events"`
 	AgentIDs []string          `json:"agent_ids"`
 	Labels   map[string]string `json:"labels"`
-	// Status is active or paused. A paused webhook isn't told of anything; PausedBecause says why.
+	// Status is active or paused. The events of a paused webhook are held; PausedBecause says why.
 	Status        string    `json:"status"`
 	PausedBecause string    `json:"paused_because,omitempty"`
 	CreatedAt     time.Time `json:"created_at"`
 	UpdatedAt     time.Time `json:"updated_at"`
+	Dropped
 	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
 	ManagedBy string `json:"managed_by,omitempty"`
 	// Secret is the key for checking signatures. It is only set in the answer to the request that created the webhook.
@@ -100,6 +101,7 @@ func (w *Webhook) normalize() error {
 		w.Labels = map[string]string{}
 	}
 	w.Status, w.PausedBecause, w.Secret = Active, "", ""
+	w.Dropped = Dropped{}
 	return nil
 }
 
@@ -125,7 +127,8 @@ type Data struct {
 
 // wants reports whether w is to be told of n.
 func (w *Webhook) wants(n *News) bool {
-	if w.Status != Active || !slices.Contains(w.Events, n.Type) || w.AgentIDs != nil && !slices.Contains(w.AgentIDs, n.Data.AgentID) {
+	ofOtherAgent := w.AgentIDs != nil && !slices.Contains(w.AgentIDs, n.Data.AgentID)
+	if !slices.Contains(w.Events, n.Type) || ofOtherAgent {
 		return false
 	}
 	for key, value := range w.Labels {
@@ -172,6 +175,7 @@ type Attempt struct {
 type storedDelivery struct {
 	Delivery
 	// Tries counts the attempts since it was last begun, DueMS is its entry among the due ones, in Unix milliseconds.
+	// A held delivery has no such entry.
 	Tries int   `json:"tries"`
 	DueMS int64 `json:"due_ms"`
 	// Buyer is News.Buyer.

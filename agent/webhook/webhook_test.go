@@ -243,18 +243,23 @@ func TestWebhook_Retries(t *testing.T) {
 				if hook.Status == webhook.Active {
 					return
 				}
-				w.tell("completed")
+				held := w.tell("completed")
+				synctest.Wait()
 				w.answer = func(int) (int, error) { return 200, nil }
-				if d, _ := w.last(); d.ID != event {
-					t.Errorf("a paused webhook is told of %+v", d)
+				if d, _ := w.last(); d.ID != held || d.Status != webhook.Pending || len(w.got) != c.attempts {
+					t.Errorf("got %+v and %d requests, want the event of a paused webhook held", d, len(w.got))
 				}
 				_, _, err := w.Redeliver(t.Context(), by, "whk_a", event)
 				w.must(err)
 				synctest.Wait()
-				if d, _ := w.last(); d.Status != webhook.Delivered || w.got[len(w.got)-1].Header.Get(webhook.HeaderID) != event {
-					t.Errorf("delivered again: %+v", d)
+				if got := w.got[len(w.got)-1].Header.Get(webhook.HeaderID); got != event || len(w.got) != c.attempts+1 {
+					t.Errorf("got %d requests, the last for %s, want one more, for %s", len(w.got), got, event)
 				}
 				w.put(webhook.Webhook{})
+				synctest.Wait()
+				if d, _ := w.last(); d.ID != held || d.Status != webhook.Delivered {
+					t.Errorf("after resuming: got %+v, want %s delivered", d, held)
+				}
 				next := w.tell("completed")
 				synctest.Wait()
 				if d, hook := w.last(); d.ID != next || d.Status != webhook.Delivered || hook.Status != webhook.Active {

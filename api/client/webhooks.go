@@ -22,6 +22,9 @@ type Webhook struct {
 	PausedBecause string    `json:"paused_because,omitempty"`
 	CreatedAt     time.Time `json:"created_at,omitzero"`
 	UpdatedAt     time.Time `json:"updated_at,omitzero"`
+	// DroppedEvents counts the events that were lost since DroppedSince, because too many were held during a pause.
+	DroppedEvents int64      `json:"dropped_events,omitempty"`
+	DroppedSince  *time.Time `json:"dropped_since,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
 	// Secret is the key for checking signatures. Only a new webhook has it, once.

@@ -102,6 +102,10 @@ func webhookRows(t *cli.Table, v *client.Webhook) {
 	if v.PausedBecause != "" {
 		t.Row("reason", v.PausedBecause)
 	}
+	if v.DroppedEvents > 0 {
+		t.Row("dropped events", v.DroppedEvents)
+		t.Row("dropped since", v.DroppedSince)
+	}
 	if v.Secret != "" {
 		t.Row("secret", v.Secret)
 	}
