@@ -45,8 +45,8 @@ func TestReversible_WholeValues(t *testing.T) {
 
 func TestDefault_KeepsAddressBoundaries(t *testing.T) {
 	t.Parallel()
-	got, _ := whole(t, MustCompile(t, policy.Default()), "o'brien@example.com ann%40example.com")
-	if want := "o'[REDACTED:email] ann%40example.com"; got != want {
+	got, _ := whole(t, MustCompile(t, policy.Default()), "o'brien@example.com d’arcy@example.com b'bo@example.com' ann%40example.com")
+	if want := "[REDACTED:email] [REDACTED:email] b'[REDACTED:email]' ann%40example.com"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

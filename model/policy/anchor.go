@@ -115,7 +115,7 @@ func nextCandidates(text string, i int) (from, to int) {
 
 	// Addresses begin with their word. So do numbers in JSON, which the scanner must read as a whole.
 	for from = max(i, to-anchorReach); from > i; from-- {
-		if c := text[from-1]; !is(c, cLocal) && c < 0x80 && c != ':' {
+		if c := text[from-1]; !is(c, cLocal) && c < 0x80 && c != ':' && c != '\'' {
 			break
 		}
 	}

@@ -210,6 +210,9 @@ func (w *window) email(i int) verdict {
 			return w.ended()
 		}
 		n, unsure := w.local(j)
+		if n == 0 && !unsure && j > i {
+			n, unsure = w.apostrophe(j)
+		}
 		if unsure {
 			return more
 		}
@@ -230,7 +233,33 @@ func (w *window) email(i int) verdict {
 	if end == 0 {
 		return none
 	}
+
+	mayBeQuoted := strings.Contains(w.buf[i:j], "'")
+	if mayBeQuoted && !w.final && end+2 > len(w.buf) {
+		return more
+	}
+	if mayBeQuoted && w.skipQuote(i, j, end) != i { // the address begins after the quote
+		return none
+	}
 	return verdict{n: end - i}
+}
+
+// apostrophe returns the length of the apostrophe at i if it stands between letters, as in o'brien, or else 0.
+func (w *window) apostrophe(i int) (n int, unsure bool) {
+	if !is(w.buf[i-1], cLetter) {
+		return 0, false
+	}
+
+	rest := w.buf[i:]
+	for _, mark := range [...]string{"'", "’"} {
+		switch {
+		case strings.HasPrefix(mark, rest):
+			return 0, !w.final
+		case strings.HasPrefix(rest, mark) && is(rest[len(mark)], cLetter):
+			return len(mark), false
+		}
+	}
+	return 0, false
 }
 
 // domain returns the end of the domain that begins at i, or 0 if there is none.
