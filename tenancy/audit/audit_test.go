@@ -258,15 +258,16 @@ func TestList(t *testing.T) {
 		f    audit.Filter
 		want []uint64
 	}{
-		"all":       {audit.Filter{}, []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}},
-		"newest":    {audit.Filter{Newest: true}, []uint64{10, 9, 8, 7, 6, 5, 4, 3, 2, 1}},
-		"after":     {audit.Filter{After: 8}, []uint64{9, 10}},
-		"before":    {audit.Filter{After: 3, Newest: true}, []uint64{2, 1}},
-		"action":    {audit.Filter{Action: "run.cancel"}, []uint64{2, 5, 8}},
-		"family":    {audit.Filter{Action: "run.", Newest: true}, []uint64{10, 8, 7, 5, 4, 2, 1}},
-		"no family": {audit.Filter{Action: "run"}, nil},
-		"from to":   {audit.Filter{From: at(3), To: at(6)}, []uint64{3, 4, 5}},
-		"none":      {audit.Filter{From: at(100)}, nil},
+		"all":        {audit.Filter{}, []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}},
+		"newest":     {audit.Filter{Newest: true}, []uint64{10, 9, 8, 7, 6, 5, 4, 3, 2, 1}},
+		"after":      {audit.Filter{After: 8}, []uint64{9, 10}},
+		"before":     {audit.Filter{After: 3, Newest: true}, []uint64{2, 1}},
+		"action":     {audit.Filter{Action: "run.cancel"}, []uint64{2, 5, 8}},
+		"family":     {audit.Filter{Action: "run.", Newest: true}, []uint64{10, 8, 7, 5, 4, 2, 1}},
+		"first word": {audit.Filter{Action: "run"}, []uint64{1, 2, 4, 5, 7, 8, 10}},
+		"no family":  {audit.Filter{Action: "ru"}, nil},
+		"from to":    {audit.Filter{From: at(3), To: at(6)}, []uint64{3, 4, 5}},
+		"none":       {audit.Filter{From: at(100)}, nil},
 	} {
 		for _, limit := range []int{1, 2, 3, 100} {
 			if d := cmp.Diff(c.want, list(c.f, limit)); d != "" {

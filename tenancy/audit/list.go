@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -123,8 +124,12 @@ func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
 	if f.Action == "" || rec.Action == f.Action {
 		return rec, true, nil
 	}
-	family := f.Action[len(f.Action)-1] == '.' && len(rec.Action) > len(f.Action) && rec.Action[:len(f.Action)] == f.Action
-	return rec, family, nil
+
+	family := f.Action
+	if !strings.Contains(family, ".") {
+		family += "."
+	}
+	return rec, strings.HasSuffix(family, ".") && strings.HasPrefix(rec.Action, family), nil
 }
 
 func (f *Filter) spans(at time.Time) bool {

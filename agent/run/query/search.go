@@ -64,8 +64,21 @@ func (f *Filter) matchesSearch(r storage.Reader, k state.Keys) (bool, error) {
 	}
 	text := fold(strings.Join(texts, "\n"))
 	lacks := func(word string) bool { return !strings.Contains(text, word) }
-	return !slices.ContainsFunc(strings.Fields(fold(f.Search)), lacks), nil
+	return !slices.ContainsFunc(terms(fold(f.Search)), lacks), nil
 }
 
 // fold removes differences of case and Unicode form.
 func fold(text string) string { return cases.Fold().String(norm.NFKC.String(text)) }
+
+// terms splits a search into its words, and the phrases between quotation marks.
+func terms(search string) (all []string) {
+	parts := strings.Split(strings.NewReplacer("“", `"`, "”", `"`, "„", `"`).Replace(search), `"`)
+	for i, part := range parts {
+		if quoted := i%2 == 1 && i < len(parts)-1; quoted {
+			all = append(all, part)
+		} else {
+			all = append(all, strings.Fields(part)...)
+		}
+	}
+	return all
+}
