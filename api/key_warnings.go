@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -183,4 +184,19 @@ func (c *call) validKeysOf(tenantID, principalID string) (valid []tenancy.Key, e
 		}
 		cursor = next
 	}
+}
+
+// keyAgentWarnings names the agents of a new key that its tenant doesn't have.
+func (c *call) keyAgentWarnings(tenantID string, agentIDs []string) (found []string) {
+	for _, agentID := range agentIDs {
+		_, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, tenantID, agentID)
+		if !fault.Is(err, fault.NotFound) || !id.Valid(agentID) {
+			continue
+		}
+
+		if routes, err := c.s.o.Routes.ForAgents(c.ctx(), tenantID); err == nil && routes[agentID] == nil {
+			found = append(found, "There is no agent "+agentID+"; the key can't run this agent until the agent is created.")
+		}
+	}
+	return found
 }

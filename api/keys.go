@@ -21,7 +21,7 @@ func (c *call) issueKey() error {
 	if err != nil {
 		return err
 	}
-	warned := warnings(c.sharedMemoryWarnings(tenantID, k.AgentIDs))
+	warned := warnings(append(c.sharedMemoryWarnings(tenantID, k.AgentIDs), c.keyAgentWarnings(tenantID, k.AgentIDs)...))
 	return c.result(index, nil, c.posted(replayed), append([]member{{"key", k}}, warned...)...)
 }
 

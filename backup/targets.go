@@ -3,6 +3,8 @@ package backup
 import (
 	"cmp"
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -40,6 +42,8 @@ type Options struct {
 	Epoch func(storage.Reader) (string, error)
 	// CheckRoom, unless nil, returns an error if a file of that size must not be written to a directory.
 	CheckRoom func(directory string, size int64) error
+	// DataDir, unless empty, is the node's data directory, in which no target may be.
+	DataDir string
 	// ClusterID is part of the names of backups, and StackID names the node that writes them.
 	ClusterID, StackID string
 	// Drill refuses places that hold backups of other clusters.
@@ -112,6 +116,10 @@ func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *
 	v.Progress, v.ForeignBackup = nil, ""
 	if err := v.complete(); err != nil {
 		return nil, false, 0, err
+	}
+	if v.Directory != "" && t.o.DataDir != "" && isInside(v.Directory, t.o.DataDir) {
+		return nil, false, 0, fault.Invalid("backup_target.directory",
+			"directory must be outside the node's data directory, or the backups would be lost together with the data.")
 	}
 	if v.S3 != nil {
 		v.S3 = new(*v.S3)
@@ -228,4 +236,24 @@ func (t *Targets) known() (all []*Target) {
 	}
 	slices.SortFunc(all, func(a, b *Target) int { return strings.Compare(a.Name, b.Name) })
 	return all
+}
+
+// isInside reports whether a directory, which need not exist yet, is parent or lies below it.
+func isInside(directory, parent string) bool {
+	outer, err := os.Stat(parent)
+	if err != nil {
+		return false
+	}
+
+	for directory = filepath.Clean(directory); ; directory = filepath.Dir(directory) {
+		if resolved, err := filepath.EvalSymlinks(directory); err == nil {
+			directory = resolved
+		}
+		if info, err := os.Stat(directory); err == nil && os.SameFile(info, outer) {
+			return true
+		}
+		if directory == filepath.Dir(directory) {
+			return false
+		}
+	}
 }

@@ -41,6 +41,7 @@ func (n *Node) openBackups() {
 	o := backup.Options{
 		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.scheduledBackup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
 		Outbound: n.outboundFor(drill.Backups), CheckRoom: n.checkBackupRoom, Epoch: readStoreEpoch, Drill: n.drill() != nil,
+		DataDir: n.dir.Path,
 		Archive: func(ctx context.Context, names []string, put func(string, []byte) error) error {
 			return n.w.ledger.Archive(ctx, names, put) // which is opened later
 		},
