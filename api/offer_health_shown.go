@@ -21,6 +21,8 @@ type soldOffer struct {
 	offer.Listed
 	// Unavailable is what the buyer is told; nil if that isn't known.
 	Unavailable *bool `json:"unavailable,omitempty"`
+	// Verdict is set if the buyer is a tenant of this cluster, and a price or a limit refuses its runs.
+	Verdict *run.Verdict `json:"verdict,omitempty"`
 }
 
 // judgeStored sets the health of offers whose grants it reads from the store. Only the peering's id and
@@ -61,6 +63,9 @@ func (c *call) judgeOwn(offers []soldOffer) {
 	c.judgeStored(offerhealth.ForList, sales)
 	for i := range offers {
 		offers[i].Unavailable = summaries[i].Unavailable
+		if offers[i].Granted && id.IsLocalPeering(offers[i].PeeringID) {
+			offers[i].Verdict = c.s.o.Offered.BuyerRefusal(c.ctx(), &offers[i].Listed)
+		}
 	}
 }
 

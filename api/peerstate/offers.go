@@ -19,6 +19,9 @@ const (
 	Unreachable   Health = "unreachable"
 )
 
+// Suspended is the health of the offers of a suspended peering.
+const Suspended Health = "suspended"
+
 // EntryHealth returns the health of an entry of the catalog.
 func EntryHealth(e *client.CatalogEntry) Health { return healthOf(!e.Stale, e.Verdict, e.Unavailable) }
 
@@ -30,6 +33,8 @@ func ReportedHealth(node *client.KnownPeer, o *client.OfferSummary, verdict *cli
 
 func healthOf(reachable bool, verdict *client.TargetVerdict, unavailable *bool) Health {
 	switch {
+	case verdict != nil && Health(verdict.Code) == Suspended:
+		return Suspended
 	case !reachable:
 		return Unreachable
 	case verdict.Blocks():
@@ -54,6 +59,8 @@ func (h Health) Explain(seller string) string {
 		return seller + " can't serve this offer at present, so runs will probably fail"
 	case Unreachable:
 		return seller + " doesn't respond"
+	case Suspended:
+		return "the peering with " + seller + " is suspended"
 	}
 	return seller + " knows of no fault"
 }

@@ -90,7 +90,7 @@ type Entry struct {
 	// RouteID and Accepted are set if the tenant uses the offer.
 	RouteID  string             `json:"route_id,omitempty"`
 	Accepted *negotiation.Terms `json:"accepted,omitempty"`
-	// Verdict is set if the tenant's route for the agent leads to the seller.
+	// Verdict is set if the tenant's route for the agent leads to the seller, or the peering is suspended.
 	Verdict *run.Verdict `json:"verdict,omitempty"`
 
 	sellerID string // set if the seller is a tenant of this cluster
@@ -217,11 +217,11 @@ func (c *Catalog) List(
 	return list, tenancy.Cursor(tenantID, "catalog", agentID, next), slices.Concat(invalid...), nil
 }
 
-// sellers returns the active peerings that may have offers to the tenant behind a position, by name.
+// sellers returns the active and suspended peerings that may have offers to the tenant behind a position, by name.
 func (c *Catalog) sellers(tenantID, agentID, after string) []registry.Peering {
 	var active []registry.Peering
 	for _, p := range c.o.Peerings.All() {
-		if p.State == registry.PeeringActive {
+		if p.State == registry.PeeringActive || p.State == registry.PeeringSuspended {
 			active = append(active, p)
 		}
 	}
@@ -239,7 +239,7 @@ func (c *Catalog) sellers(tenantID, agentID, after string) []registry.Peering {
 func (c *Catalog) entries(
 	ctx context.Context, p *registry.Peering, tenantID string, routes map[string]*placement.Route,
 ) (list []Entry, warnings []string) {
-	if c.o.Peers.Down(p.ID) {
+	if p.State == registry.PeeringSuspended || c.o.Peers.Down(p.ID) {
 		return c.reported(p, tenantID), nil
 	}
 	offers, invalid, err := FetchAll(tenantID, func(path string, limit int64) ([]byte, error) {
@@ -287,6 +287,10 @@ func (c *Catalog) reported(p *registry.Peering, tenantID string) (list []Entry) 
 			list = append(list, newEntry(p.Organization, &o, nil, seen))
 		}
 	}
+
+	for i := 0; i < len(list) && p.State == registry.PeeringSuspended; i++ {
+		list[i].Verdict = &run.Verdict{Code: run.VerdictSuspended, Message: "The peering with " + p.Organization + " is suspended."}
+	}
 	return list
 }
 
@@ -307,6 +311,13 @@ func (c *Catalog) Get(ctx context.Context, by *tenancy.Auth, organization, agent
 // peerEntry returns an offer of another cluster.
 func (c *Catalog) peerEntry(ctx context.Context, tenantID, organization, agentID string) (*Entry, error) {
 	p, err := c.seller(ctx, organization)
+	if fault.Is(err, fault.Conflict) && p.State == registry.PeeringSuspended {
+		for _, e := range c.reported(p, tenantID) {
+			if e.AgentID == agentID {
+				return &e, nil
+			}
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -103,4 +105,25 @@ func (c *Catalog) Budgets(r storage.Reader, tenantID string, now time.Time) (lis
 		}
 	}
 	return list, nil
+}
+
+// BuyerRefusal returns why a tenant of this cluster can't run an offer for the sake of its price or a limit,
+// or nil. The seller learns nothing else about the buyer's route.
+func (c *Catalog) BuyerRefusal(ctx context.Context, o *Listed) *run.Verdict {
+	routes, err := c.o.Routes.ForAgents(ctx, o.PartnerTenantID)
+	route := routes[o.AgentID]
+	if err != nil || route == nil {
+		return nil
+	}
+
+	i := slices.IndexFunc(route.Targets, func(t placement.Target) bool { return t.SellerTenantID == o.TenantID })
+	if i < 0 {
+		return nil
+	}
+
+	switch verdict := c.o.Placer.Verdict(ctx, route, i); verdict.Code {
+	case run.VerdictPriceChanged, run.VerdictTermsNotAccepted, run.VerdictBudgetExhausted, run.VerdictGrantLimit, run.VerdictLedgerStopped:
+		return &run.Verdict{Code: verdict.Code, Message: verdict.Message}
+	}
+	return nil
 }

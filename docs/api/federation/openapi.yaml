@@ -4125,6 +4125,7 @@ components:
         listed: {type: boolean, description: The agent's name is on this organisation's card.}
         description: {type: string, description: "The agent's description, which the buyer reads. Only in the response to a `POST`."}
         unavailable: {type: boolean, description: "Whether the buyer is told that runs will fail. Only when one offer is read, and in a list with `health`."}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
         granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
