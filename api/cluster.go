@@ -47,7 +47,12 @@ func (c *call) getCluster() error {
 	if err != nil {
 		return err
 	}
-	return c.result(0, nil, http.StatusOK, member{"cluster", c.s.o.Cluster.Describe(c.ctx(), brief)})
+
+	d := c.s.o.Cluster.Describe(c.ctx(), brief)
+	if !brief {
+		d.Warnings = append(d.Warnings, c.clusterFaults()...)
+	}
+	return c.result(0, nil, http.StatusOK, member{"cluster", d})
 }
 
 // cluster responds with the state of the cluster after a change.

@@ -226,6 +226,7 @@ type Server struct {
 
 	refusedRuns refusal.Limiter
 	offerHealth *offerhealth.Judge
+	probes      recentProbes
 	draining    atomic.Bool
 	waitsEnded  atomic.Bool
 

@@ -123,7 +123,7 @@ func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 	return get[Cluster](ctx, c, "cluster", "/v1/admin/cluster")
 }
 
-// BriefCluster is Cluster without RunStorage, which takes longer the more tenants there are.
+// BriefCluster is Cluster without what is slow: RunStorage, and the warnings about backups and backends that fail.
 func (c *Client) BriefCluster(ctx context.Context) (*Cluster, error) {
 	r := Request{Method: http.MethodGet, Path: "/v1/admin/cluster", Query: url.Values{"brief": {"true"}}}
 	return request[Cluster](ctx, c, r, "cluster")

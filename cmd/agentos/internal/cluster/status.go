@@ -26,6 +26,7 @@ func Status(ctx context.Context, a *cli.App) error {
 		if c.UnreachableAdminURL() != "" {
 			if members, err := membersOf(ctx, c); err == nil {
 				listed = true
+				defer sayWarnings(ctx, a, c, nil)
 				return showMembers(ctx, a, c, members)
 			}
 		}
@@ -35,6 +36,7 @@ func Status(ctx context.Context, a *cli.App) error {
 			return err
 		}
 		view = got
+		defer sayWarnings(ctx, a, c, view.Warnings)
 		return reportCluster(a, c, view, printCluster)
 	})
 	if listed {
@@ -48,6 +50,7 @@ func Status(ctx context.Context, a *cli.App) error {
 		}
 		defer c.Close()
 		a.Say("failed to list members, so only one node is checked (%s): %s", c.BaseURL(), a.DescribeError(err))
+		defer sayWarnings(ctx, a, c, nil)
 		return showReadiness(ctx, a, c, "")
 	}
 

@@ -48,6 +48,7 @@ AGENTOS_API_URL if there is no deployment here. Without access to the admin list
 			if err != nil {
 				return err
 			}
+			f.AddWarnings(s, func(c *client.Client) []string { return cluster.Warnings(cmd.Context(), c, true) })
 			if err = printStatus(a, s); err == nil && !s.Ready {
 				err = cli.Fail(cli.ExitUnreachable, errNotReady,
 					"run agentos up to start stopped nodes; run agentos logs to see why they stopped")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -176,4 +177,24 @@ func (f *Fleet) addNodes(ctx context.Context, r *Report) {
 	}
 	r.Nodes = s.Nodes
 	f.addPorts(ctx, r)
+}
+
+// AddWarnings adds what read finds to the warnings of each organisation's first node that responds.
+func (f *Fleet) AddWarnings(s *Status, read func(*client.Client) []string) {
+	for _, org := range f.plan.Organizations {
+		for _, n := range org.Nodes {
+			i := slices.IndexFunc(s.Nodes, func(node NodeStatus) bool { return node.StackID == n.StackID && node.Leader != "" })
+			c, err := f.client(org, n, platformAdmin)
+			if i < 0 || err != nil { // the node's detail says why
+				continue
+			}
+
+			for _, text := range read(c) {
+				if !slices.Contains(s.Nodes[i].Warnings, text) {
+					s.Nodes[i].Warnings = append(s.Nodes[i].Warnings, text)
+				}
+			}
+			break
+		}
+	}
 }

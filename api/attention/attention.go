@@ -1,0 +1,129 @@
+// Package attention collects the warnings about a cluster, its models, its backups and its peers, so that
+// the console's overview and "agentos status" show the same ones.
+package attention
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// A Warning is something that needs attention.
+type Warning struct {
+	// Topic is cluster, backends, backups or peers.
+	Topic string
+	Text  string
+	// Fault says that something doesn't work now.
+	Fault bool
+}
+
+// A Reader is whoever gets the warnings.
+type Reader struct {
+	API *client.Client
+	// May reports whether the reader has a scope, and AdminAPI whether API reaches /v1/admin.
+	May      func(scope string) bool
+	AdminAPI bool
+}
+
+// A Report has all warnings that a reader may see.
+type Report struct {
+	Warnings []Warning
+	// Ready and Cluster are nil if they weren't read.
+	Ready   *client.Readiness
+	Cluster *client.Cluster
+}
+
+// HasFault reports whether something doesn't work in one of the topics.
+func (r *Report) HasFault(topics ...string) bool {
+	return slices.ContainsFunc(r.Warnings, func(w Warning) bool { return w.Fault && slices.Contains(topics, w.Topic) })
+}
+
+// Read returns the warnings of all topics. A topic that can't be read has a warning that says so.
+func Read(ctx context.Context, r Reader) *Report {
+	report := new(Report)
+	operator := r.AdminAPI && r.May("platform:admin")
+
+	topics := []struct {
+		name    string
+		visible bool
+		read    func(context.Context, Reader) ([]Warning, error)
+	}{
+		{"cluster", operator, report.readCluster},
+		{"backends", r.AdminAPI && r.May("tenants:admin"), readBackends},
+		{"backups", operator, readBackups},
+		{"peers", r.May("peers:read"), readPeers},
+	}
+
+	report.Ready, _ = r.API.Ready(ctx) // the callers report a node that doesn't answer
+	found := make([][]Warning, len(topics))
+	var reading sync.WaitGroup
+	for i, topic := range topics {
+		if !topic.visible {
+			continue
+		}
+
+		reading.Go(func() {
+			warnings, err := topic.read(ctx, r)
+			if err != nil && !isHidden(err) {
+				warnings = append(warnings, warn(topic.name, "Failed to check the %s: %s", topic.name, fault.Of(err).Message))
+			}
+			found[i] = warnings
+		})
+	}
+	reading.Wait()
+
+	report.Warnings = slices.Concat(found...)
+	return report
+}
+
+// isHidden reports whether an error says that the reader, or this listener, doesn't get a topic.
+func isHidden(err error) bool { return fault.Is(err, fault.Forbidden) || fault.Is(err, fault.NotFound) }
+
+func warn(topic, format string, args ...any) Warning {
+	return Warning{Topic: topic, Text: fmt.Sprintf(format, args...)}
+}
+
+func fail(topic, format string, args ...any) Warning {
+	return Warning{Topic: topic, Text: fmt.Sprintf(format, args...), Fault: true}
+}
+
+func readBackends(ctx context.Context, r Reader) (warnings []Warning, err error) {
+	for b, err := range r.API.Backends().All(ctx) {
+		switch {
+		case err != nil:
+			return warnings, err
+		case !b.Healthy:
+			warnings = append(warnings, fail("backends", "The model backend %s is unhealthy: %s", b.Name, b.Reason))
+		case b.Reason != "":
+			warnings = append(warnings, warn("backends", "The model backend %s: %s", b.Name, b.Reason))
+		}
+	}
+	return warnings, nil
+}
+
+func readBackups(ctx context.Context, r Reader) ([]Warning, error) {
+	page, err := r.API.BackupTargets().Page(ctx, "", client.MaxLimit)
+	if err != nil {
+		return nil, err
+	}
+	return OfBackups(page.Items), nil
+}
+
+// OfBackups returns the warnings about a cluster's backup targets. Those that are paused are among the
+// cluster's own warnings.
+func OfBackups(targets []client.BackupTarget) (warnings []Warning) {
+	if len(targets) == 0 {
+		return []Warning{warn("backups", "The cluster has no backup target, so it writes no scheduled backups.")}
+	}
+
+	for _, t := range targets {
+		if t.LastFailure != nil && !t.Paused {
+			warnings = append(warnings, fail("backups", "Backups to %s fail: %s", t.Name, t.LastFailure.Reason))
+		}
+	}
+	return warnings
+}
