@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/inprocess"
 	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/tenancy/audit"
 )
@@ -90,7 +91,8 @@ func (c *call) refused(f *fault.Error, forward map[string]any) {
 			return
 		}
 	}
-	if c.audited || c.s.o.Denials == nil || c.route == nil {
+	expected := code == fault.NotFound && inprocess.IsProbe(c.r.Context())
+	if expected || c.audited || c.s.o.Denials == nil || c.route == nil {
 		return
 	}
 	rec := audit.Record{

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -47,7 +49,7 @@ func (c *call) usage() error {
 		return fault.Invalid("from", "\"from\" must not be later than \"to\".")
 	}
 	groupBy := c.usageGroups()
-	t, err := c.s.o.Tenants.Tenant(c.ctx(), c.auth.TenantID)
+	t, err := c.reportedTenant()
 	if err != nil {
 		return err
 	}
@@ -61,7 +63,7 @@ func (c *call) usage() error {
 	var sales []quota.Sale
 	err = c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) (err error) {
 		c.index = s.Index()
-		if rows, err = c.usageRows(s, from, to, window, groupBy); err != nil {
+		if rows, err = c.usageRows(s, t.ID, from, to, window, groupBy); err != nil {
 			return err
 		}
 		if sales, err = quota.Sales(s, t.ID, from, to, window, slices.Contains(groupBy, "window")); err != nil {
@@ -86,6 +88,17 @@ func (c *call) usage() error {
 		"from": from, "to": to, "window": window, "group_by": groupBy, "rows": orEmpty(rows), "budgets": orEmpty(budgets),
 		"sales": sales, "first_day": firstDay, "last_day": lastDay,
 	}})
+}
+
+// reportedTenant returns the tenant that the query names, which only a platform admin may choose, or else the caller's.
+func (c *call) reportedTenant() (*tenancy.Tenant, error) {
+	tenantID := cmp.Or(c.query.Get("tenant_id"), c.auth.TenantID)
+	if tenantID != c.auth.TenantID {
+		if err := cmp.Or(validID("tenant_id", tenantID), c.auth.Administers(tenantID)); err != nil {
+			return nil, err
+		}
+	}
+	return c.s.o.Tenants.Tenant(c.ctx(), tenantID)
 }
 
 // usageGroups returns the groups that the query asks for, each once.

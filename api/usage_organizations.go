@@ -27,12 +27,12 @@ func withExecutor(groupBy []string) []string {
 }
 
 // usageRows is quota.UsageRows with the groups by organisation.
-func (c *call) usageRows(r storage.Reader, from, to time.Time, window string, groupBy []string) ([]quota.UsageRow, error) {
+func (c *call) usageRows(r storage.Reader, tenantID string, from, to time.Time, window string, groupBy []string) ([]quota.UsageRow, error) {
 	stored := slices.DeleteFunc(slices.Clone(groupBy), func(g string) bool { return g == byOrganization || g == byExecutor })
 	if len(stored) == len(groupBy) {
-		return quota.UsageRows(r, c.auth.TenantID, from, to, window, groupBy)
+		return quota.UsageRows(r, tenantID, from, to, window, groupBy)
 	}
-	rows, err := quota.UsageRows(r, c.auth.TenantID, from, to, window, append(stored, "principal", "model", "operation"))
+	rows, err := quota.UsageRows(r, tenantID, from, to, window, append(stored, "principal", "model", "operation"))
 	if err != nil {
 		return nil, err
 	}

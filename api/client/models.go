@@ -287,6 +287,8 @@ func (c *Client) Explain(ctx context.Context, req InvokeRequest) (*Explanation, 
 
 // UsageQuery selects the usage to sum up; the zero value means this month, by day.
 type UsageQuery struct {
+	// TenantID lets a platform administrator read another tenant's usage; "" means the key's own tenant.
+	TenantID string
 	Window   string // day or month
 	From, To time.Time
 	GroupBy  []string // window, principal, agent, model, operation

@@ -167,6 +167,7 @@ func (c *Client) UsageCSV(ctx context.Context, u UsageQuery) ([]byte, error) {
 
 func (u *UsageQuery) values() url.Values {
 	q := url.Values{}
+	set(q, "tenant_id", u.TenantID)
 	set(q, "window", u.Window)
 	set(q, "from", stamp(u.From))
 	set(q, "to", stamp(u.To))

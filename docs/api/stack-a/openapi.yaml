@@ -162,7 +162,7 @@ paths:
         - name: search
           in: query
           description: >-
-            Only runs that contain each of these words in their ids, partner, labels, input, output or error. A page examines at most
+            Only runs that contain each of these words, or phrases in quotation marks, in their ids, partner, labels, input, output or error. A page examines at most
             2,000 runs, so it may be empty and still have a cursor.
           schema: {type: string, maxLength: 256}
         - name: partner
@@ -4029,7 +4029,7 @@ paths:
           schema: {type: string, format: date-time}
         - name: action
           in: query
-          description: Only this action, such as `run.create`; with a dot at its end, such as `run.`, all that begin so.
+          description: Only this action, such as `run.create`; a first word, such as `run`, or a beginning with a dot at its end, such as `run.`, selects all that begin so.
           schema: {type: string}
         - name: principal_id
           in: query
@@ -4178,7 +4178,7 @@ paths:
       parameters:
         - name: brief
           in: query
-          description: Leave out `run_storage`, which takes longer the more tenants there are.
+          description: Leave out `run_storage`, which takes longer the more tenants there are, and the warnings about backups and model backends that fail.
           schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/Consistency"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
@@ -8895,8 +8895,10 @@ components:
         events: {type: array, items: {$ref: "#/components/schemas/WebhookEvent"}}
         agent_ids: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Name"}}
         labels: {type: object, additionalProperties: {type: string}}
-        status: {type: string, enum: [active, paused], description: "A paused webhook is told of nothing until it is put again."}
+        status: {type: string, enum: [active, paused], description: "The events of a paused webhook are held, and sent when it is put again."}
         paused_because: {type: string}
+        dropped_events: {type: integer, format: int64, description: "How many events were lost during pauses, because 10,000 deliveries were pending. A put of an active webhook resets it."}
+        dropped_since: {type: string, format: date-time, description: When the first of those events was lost.}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}

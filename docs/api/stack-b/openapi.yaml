@@ -937,6 +937,10 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
+        - name: tenant_id
+          in: query
+          description: Whose usage to report; left out, the caller's tenant. Only a platform administrator may name another tenant.
+          schema: {type: string}
         - name: window
           in: query
           description: The books are kept by day.
