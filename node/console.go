@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"net"
 	"net/http"
+	"path/filepath"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run/query"
@@ -25,6 +27,7 @@ import (
 // consoles adds the console to the handlers of the API and of the admin listener. On each it makes the calls that are served there; on the
 // admin listener, those of the API beside them, since an operator wants to see runs too.
 func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
+	sessions := session.Sessions{Store: n.w.store, Commands: n.w.commands.session}
 	o := console.Options{
 		API: s.Handler(), Seal: n.cluster.credentials.seal, ClusterID: n.dir.id.ClusterID, Organization: n.o.Organization, Operators: n.o.Mode != Prod,
 		AwaitCurrent: s.AwaitCurrent,
@@ -34,7 +37,9 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 		VerifyAudit:  n.verifyAudit,
 		Reader:       n.reader,
 		Issuers:      n.w.issuers,
-		Sessions:     session.Sessions{Store: n.w.store, Commands: n.w.commands.session},
+		Sessions:     sessions,
+		SignOuts:     sessions,
+		SealKeyFlags: n.sealKeyFlags(),
 		CellFormats:  n.o.CellFormats,
 		Logger:       n.log.Named("console"),
 	}
@@ -79,6 +84,20 @@ func (n *Node) adminConsoleBase() string {
 		return "http://" + net.JoinHostPort(host, port)
 	}
 	return "https://" + net.JoinHostPort(host, port)
+}
+
+// sealKeyFlags returns the arguments with which a command reads the seal key as this node does. It doesn't
+// disclose a command, which may contain a secret.
+func (n *Node) sealKeyFlags() []string {
+	if n.o.SealKeyFile == "" && n.o.SealKeyCommand != "" {
+		return []string{"--seal-key-command", "COMMAND"}
+	}
+
+	file := cmp.Or(n.o.SealKeyFile, n.dir.Trust(sealName))
+	if absolute, err := filepath.Abs(file); err == nil {
+		file = absolute
+	}
+	return []string{"--seal-key-file", file}
 }
 
 // reader returns whose a key is. Nothing is known of one that isn't valid.

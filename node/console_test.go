@@ -103,13 +103,13 @@ func checkMissingLinks(t *testing.T, acme *production, keys map[string]string, d
 		t.Errorf("got the delivery %s, want %s marked as not available", got, deletedRun)
 	}
 
-	// A refused form repeats whichever file IDs were sent with it. Pages abbreviate both IDs alike.
+	// A refused form repeats whichever file IDs were sent with it.
 	prefix, rest, _ := strings.Cut(fileID, "_")
 	unknownID := prefix + "_00000000" + rest[8:]
 	for reader, wantLink := range map[string]bool{"tenant_admin": true, "tenant_member": false, "platform tenant": false} {
 		token := post("sign-in", url.Values{"key": {keys[reader]}}, `name="token" value="([^"]+)`)
 		show := func(id string) string {
-			shown := post("runs/new", url.Values{"token": {token}, "attached": {"file " + id}, "wait": {"?"}}, `Already attached: (.*)`)
+			shown := post("runs/new", url.Values{"token": {token}, "attached": {"file " + id}, "wait": {"?"}}, `name="attached" (.*)`)
 			return strings.ReplaceAll(shown, id, "ID")
 		}
 

@@ -56,7 +56,7 @@ func (n *Node) measureRuns(ctx context.Context) (s *cluster.RunStorage, tenants 
 	s, sizes := &cluster.RunStorage{KeptForEver: []cluster.TenantRuns{}}, make([]cluster.TenantRuns, len(ids))
 	for i := 0; i < len(ids) && err == nil; i++ {
 		sizes[i].TenantID = ids[i]
-		sizes[i].Bytes, err = n.w.replica.Size(run.KeyRange(ids[i]))
+		sizes[i].Bytes, err = n.sizeOf(ctx, run.KeyRange(ids[i]))
 		s.Bytes += sizes[i].Bytes
 	}
 	slices.SortStableFunc(sizes, func(a, b cluster.TenantRuns) int { return cmp.Compare(b.Bytes, a.Bytes) })
@@ -67,4 +67,20 @@ func (n *Node) measureRuns(ctx context.Context) (s *cluster.RunStorage, tenants 
 		}
 	}
 	return s, len(ids), err
+}
+
+// sizeOf returns the disk space of a range of keys. The store's estimate counts whole blocks, so an empty
+// range would get the size of its neighbours' block.
+func (n *Node) sizeOf(ctx context.Context, keys storage.Range) (int64, error) {
+	empty := true
+	err := n.w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+		return r.Scan(keys, func(string, []byte) bool {
+			empty = false
+			return false
+		})
+	})
+	if err != nil || empty {
+		return 0, err
+	}
+	return n.w.replica.Size(keys)
 }

@@ -1,6 +1,8 @@
 // Package session stores the tokens of people who are signed in at the console. Tokens can be
 // longer than the headers that proxies pass on, and all nodes have to agree on who renews them.
 // The values are opaque here: the console encrypts them.
+//
+// A session that began with a key is only in its cookie, so only its sign-out is stored.
 package session
 
 import (
@@ -167,4 +169,29 @@ func (s Sessions) Swap(ctx context.Context, tenantID, id string, old, value []by
 func (s Sessions) Delete(ctx context.Context, tenantID, id string) error {
 	_, _, err := s.Commands.delete.Do(ctx, s.Store, "", change{TenantID: tenantID, ID: id})
 	return err
+}
+
+// signOutID is the id of the record that says that a session has ended. Each has an owner of its own, so
+// that PerPrincipal removes none.
+func signOutID(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return hex.EncodeToString(sum[:16]) + ".signed-out"
+}
+
+// SignOut records that a session which is only in a cookie has ended early. The record expires at ends, as
+// the cookie does.
+func (s Sessions) SignOut(ctx context.Context, tenantID, token string, ends time.Time) error {
+	c := change{TenantID: tenantID, ID: signOutID(token), record: record{Ends: ends}}
+	_, _, err := s.Commands.create.Do(ctx, s.Store, "", c)
+	return err
+}
+
+// SignedOut reports whether this node's copy of the store has a session's sign-out. It needs no quorum.
+func (s Sessions) SignedOut(ctx context.Context, tenantID, token string) (signedOut bool, err error) {
+	err = s.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
+		raw, err := v.Get(key(tenantID, signOutID(token)))
+		signedOut = raw != nil
+		return err
+	})
+	return signedOut, err
 }

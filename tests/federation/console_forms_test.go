@@ -81,3 +81,14 @@ func preselectedValues(form string) url.Values {
 	}
 	return values
 }
+
+// consolePage signs in with a client's key, and returns a page.
+func consolePage(t *testing.T, c *harness.Client, path string) string {
+	t.Helper()
+	browser := c.As("")
+	signedIn := browser.Do(t, "POST", "/console/sign-in", url.Values{"key": {c.Key}}.Encode(),
+		"Content-Type", "-", "Content-Type", "application/x-www-form-urlencoded")
+
+	cookie, _, _ := strings.Cut(signedIn.Header.Get("Set-Cookie"), ";")
+	return string(browser.Want(t, 200, "GET", path, nil, "Cookie", cookie).Body)
+}

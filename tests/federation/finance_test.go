@@ -201,6 +201,8 @@ func TestTwoMonths(t *testing.T) {
 		at.Nodes[0].ShiftLedgerClock(t, ahead)
 	}
 	m.closed(t, expect, first, 4)
+	mentions(t, consolePage(t, m.acme.Admin(t, 0), "/console/peerings/globex/statements?month="+first),
+		"Both sides have signed these totals", "4 agreed runs")
 
 	m.buyMixed(t)
 	mentions(t, finance(t, m.globex, "peerings", "delete", "acme", "--yes-really"), "signed the closing statement")

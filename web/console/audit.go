@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -21,11 +22,22 @@ const (
 type auditView struct {
 	// The filter. From and To are UTC days, and both are included.
 	Action, Principal, Peer, From, To string
+	// Log is the tenant whose log is shown, or the platform. Tenants are the choices of a platform administrator.
+	Log     string
+	Tenants []client.Tenant
 
 	Records     []auditLine
 	First, Next string // the addresses of other pages of the list
 	Verify      string // the address that verifies the chain; "" if it can't be verified here
 	Verdict     *verdict
+}
+
+// Name names the log that is shown.
+func (v auditView) Name() string {
+	if v.Log == tenancy.PlatformName {
+		return "the platform"
+	}
+	return "the tenant " + v.Log
 }
 
 // auditLine is a record as the list shows it.
@@ -63,6 +75,7 @@ func (q *request) showAudit() error {
 		Action: strings.TrimSpace(q.query("action")), Principal: strings.TrimSpace(q.query("principal")),
 		Peer: strings.TrimSpace(q.query("peer")), From: q.query("from"), To: q.query("to"),
 	}
+	v.Log, v.Tenants = q.chosenTenant("log")
 	cursor := q.query("cursor")
 
 	page, err := q.readAudit(&v, cursor)
@@ -72,12 +85,16 @@ func (q *request) showAudit() error {
 	if err != nil {
 		return err
 	}
+	exists := q.exists
+	if v.Log != q.session.TenantID { // the reader's pages show only the own tenant's objects
+		exists = func(string, string) bool { return false }
+	}
 	for _, r := range page.Items {
-		v.Records = append(v.Records, auditLine{r, q.exists})
+		v.Records = append(v.Records, auditLine{r, exists})
 	}
 	address := func(name, value string) string {
 		query := url.Values{name: {value}}
-		for field, text := range map[string]string{"action": v.Action, "principal": v.Principal, "peer": v.Peer, "from": v.From, "to": v.To} {
+		for field, text := range map[string]string{"log": q.query("log"), "action": v.Action, "principal": v.Principal, "peer": v.Peer, "from": v.From, "to": v.To} {
 			if text != "" {
 				query.Set(field, text)
 			}
@@ -93,7 +110,7 @@ func (q *request) showAudit() error {
 	if q.c.o.VerifyAudit != nil {
 		v.Verify = address("verify", "yes")
 		if q.query("verify") != "" {
-			if v.Verdict, err = q.verifyAudit(); err != nil {
+			if v.Verdict, err = q.verifyAudit(v.Log); err != nil {
 				return err
 			}
 		}
@@ -103,7 +120,7 @@ func (q *request) showAudit() error {
 
 // readAudit reads a page of the records that the view's filter selects.
 func (q *request) readAudit(v *auditView, cursor string) (_ *client.Page[client.AuditRecord], err error) {
-	filter := client.AuditFilter{Action: v.Action, PrincipalID: v.Principal, Peer: v.Peer, Newest: true}
+	filter := client.AuditFilter{TenantID: v.Log, Action: v.Action, PrincipalID: v.Principal, Peer: v.Peer, Newest: true}
 	if filter.From, err = startOfDay("from", "The first day", v.From); err != nil {
 		return nil, err
 	}
@@ -113,12 +130,12 @@ func (q *request) readAudit(v *auditView, cursor string) (_ *client.Page[client.
 	return q.api.Audit(filter).Page(q.r.Context(), cursor, auditPage)
 }
 
-// verifyAudit reads the tenant's whole chain, and verifies it up to the head that comes with its last page.
-func (q *request) verifyAudit() (*verdict, error) {
+// verifyAudit reads a log's whole chain, and verifies it up to the head that comes with its last page.
+func (q *request) verifyAudit(log string) (*verdict, error) {
 	var records bytes.Buffer
 	var head json.RawMessage
 	n := 0
-	for page, err := range q.api.Audit(client.AuditFilter{}).Pages(q.r.Context()) {
+	for page, err := range q.api.Audit(client.AuditFilter{TenantID: log}).Pages(q.r.Context()) {
 		if err != nil {
 			return nil, err
 		}

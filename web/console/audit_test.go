@@ -40,11 +40,11 @@ func TestAudit(t *testing.T) {
 		!strings.Contains(page, "3 times") || strings.Contains(page, "is intact") {
 		t.Errorf("the page is\n%s", page)
 	}
-	if page := b.page(base + "/audit?verify=yes"); !strings.Contains(page, "Verified 2 records. The log is intact") {
+	if page := b.page(base + "/audit?verify=yes"); !strings.Contains(page, "Verified 2 records of the tenant tnt_red. The log is intact") {
 		t.Errorf("a whole chain:\n%s", page)
 	}
 	deleted = 40
-	if page := b.page(base + "/audit?verify=yes"); !strings.Contains(page, "Verified 2 records. The log is intact") ||
+	if page := b.page(base + "/audit?verify=yes"); !strings.Contains(page, "Verified 2 records of the tenant tnt_red. The log is intact") ||
 		!strings.Contains(page, "deleted 40 older records") {
 		t.Errorf("a chain without its beginning:\n%s", page)
 	}

@@ -2,10 +2,14 @@ package console
 
 import (
 	"encoding/json"
+	"path"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/form"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -24,8 +28,15 @@ var backups = &objects{
 	line: func(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, bool) {
 		return backupLine(new(decoded[client.BackupTarget](raw))), true
 	},
-	beside: func(_ *request, v *objectView, raw json.RawMessage) error {
-		v.Backup = &backupCard{decoded[client.BackupTarget](raw)}
+	fields: objectform.BackupTarget,
+	begin: func(q *request, blank string) string {
+		if q.query("kind") == "s3" {
+			return strings.Replace(blank, `"directory": "/mnt/backups"`, `"s3": {}`, 1)
+		}
+		return blank
+	},
+	beside: func(q *request, v *objectView, raw json.RawMessage) error {
+		v.Backup = &backupCard{decoded[client.BackupTarget](raw), q.c.o.SealKeyFlags}
 		return nil
 	},
 	acts: map[string]action{"run": func(q *request, name string) (string, error) {
@@ -35,7 +46,41 @@ var backups = &objects{
 }
 
 // backupCard is what a page shows of a target beside its definition.
-type backupCard struct{ client.BackupTarget }
+type backupCard struct {
+	client.BackupTarget
+	sealKeyFlags []string
+}
+
+// VerifyCommand returns the command that restores the last backup into a temporary directory.
+func (b *backupCard) VerifyCommand() string {
+	words := []string{path.Join(b.Directory, b.LastBackup.Name)}
+	if s3 := b.S3; s3 != nil {
+		words = []string{"s3://" + s3.Bucket + "/" + s3.Prefix + b.LastBackup.Name, "--s3-endpoint", s3.Endpoint}
+		if s3.Region != "" {
+			words = append(words, "--s3-region", s3.Region)
+		}
+		if s3.Credentials != "" {
+			words = append(words, "--s3-credentials", s3.Credentials)
+		} else {
+			words = append(words, "--s3-access-key", s3.AccessKeyID, "--s3-secret-file", "s3.secret")
+		}
+	}
+
+	command := "agentos backup verify"
+	for _, word := range append(words, b.sealKeyFlags...) {
+		command += " " + shellQuote(word)
+	}
+	return command
+}
+
+// BackupKinds returns the tabs of the form for a new backup target.
+func (v *objectView) BackupKinds() []choice {
+	isBucket := form.Get([]byte(v.Text), "s3") != nil
+	return []choice{
+		{Name: "Directory", Path: Root + "backups/new", Chosen: !isBucket},
+		{Name: "S3 bucket", Path: Root + "backups/new?kind=s3", Chosen: isBucket},
+	}
+}
 
 // Underway reports whether a backup is being written, or will be in a moment.
 func (b *backupCard) Underway() bool {
@@ -64,8 +109,7 @@ func backupLine(t *client.BackupTarget) objectLine {
 
 // backupsView is what the page of the cluster shows of its backups.
 type backupsView struct {
-	Last    *time.Time // of the newest good one; nil if there is none
-	Failing []objectLine
+	Last *time.Time // of the newest good one; nil if there is none
 }
 
 func viewOfBackups(targets []client.BackupTarget) *backupsView {
@@ -74,9 +118,6 @@ func viewOfBackups(targets []client.BackupTarget) *backupsView {
 		l := backupLine(&targets[i])
 		if l.Last != nil && (v.Last == nil || l.Last.After(*v.Last)) {
 			v.Last = l.Last
-		}
-		if l.Status == "failed" {
-			v.Failing = append(v.Failing, l)
 		}
 	}
 	return v

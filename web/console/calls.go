@@ -24,8 +24,6 @@ type callCard struct {
 	// Question is what tool.ask asks, and Schema what its answer has to fit, if it isn't any text.
 	Question, Schema string
 	Given            string // the input
-	// Answer is what somebody has written already, when it didn't fit.
-	Answer string
 	// Editor is the text in which an approver edits the input, or "" if that isn't possible. Edited
 	// says that it holds an edit which was refused.
 	Editor string
@@ -63,7 +61,6 @@ func (q *request) callCard(c *client.OpenCall, runID string) callCard {
 		card.Unedited = editorDigest(card.Editor)
 	}
 	if q.problem != nil && q.form("call") == c.ID {
-		card.Answer = q.form("answer")
 		if input := q.form("input"); input != "" && card.Editor != "" {
 			card.Editor, card.Edited = input, true
 		}

@@ -35,6 +35,14 @@ type catalogEntry struct{ *client.CatalogEntry }
 // Health says whether the entry's runs can be expected to work.
 func (e catalogEntry) Health() peerstate.Health { return peerstate.EntryHealth(e.CatalogEntry) }
 
+// Outage says why the seller hasn't answered.
+func (e catalogEntry) Outage() string {
+	if e.Health() == peerstate.Suspended {
+		return "The peering with " + e.Organization + " is suspended."
+	}
+	return e.Organization + " is unreachable."
+}
+
 // TimeLimit returns how long a run may take, or 0 if the seller doesn't say.
 func (e catalogEntry) TimeLimit() time.Duration { return time.Duration(e.TimeoutMS) * time.Millisecond }
 
@@ -204,6 +212,11 @@ func (q *request) useOffer() error {
 		return q.again(err, address, (*request).showCatalogEntry)
 	}
 	text := "Accepted. Runs of " + agentID + " now go to " + organization + "."
+	for _, t := range used.Route.Targets {
+		if t.Organization == organization && t.Weight != nil && *t.Weight == 0 {
+			text = "Accepted. " + organization + " is a fallback, which gets runs of " + agentID + " only if the other targets can’t take them."
+		}
+	}
 	if used.Tool != nil {
 		text += " Your agents can call this agent with the tool " + used.Tool.ID + "."
 	}

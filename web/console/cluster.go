@@ -1,12 +1,10 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/api/attention"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/ui"
@@ -15,10 +13,9 @@ import (
 // clusterView is the view of cluster.html.
 type clusterView struct {
 	*client.Cluster
-	Members []memberLine
-	// Wrong is what is wrong with the node that serves the page.
-	Wrong   []pair
-	Backups *backupsView // nil: the node doesn't say
+	Members   []memberLine
+	Attention []attention.Warning
+	Backups   *backupsView // nil: the node doesn't say
 }
 
 // memberLine is a member of the cluster as the page shows it.
@@ -52,7 +49,7 @@ func (m memberLine) Contact() string {
 
 // showCluster shows the members of the cluster and its log.
 func (q *request) showCluster() error {
-	c, err := q.api.Cluster(q.r.Context())
+	c, err := q.api.BriefCluster(q.r.Context())
 	if err != nil {
 		return err
 	}
@@ -60,15 +57,11 @@ func (q *request) showCluster() error {
 	for _, m := range c.Members {
 		v.Members = append(v.Members, memberLine{m, c.Leader != nil && *c.Leader == m.StackID, q.token()})
 	}
-	if ready, err := q.api.Ready(q.r.Context()); err == nil && ready != nil {
-		for _, name := range slices.Sorted(maps.Keys(ready.Dependencies)) {
-			if state := ready.Dependencies[name]; state != "ok" {
-				v.Wrong = append(v.Wrong, pair{name, state})
-			}
-		}
-	}
+	ready, _ := q.api.Ready(q.r.Context()) // the page is worth showing without it
+	v.Attention = attention.OfCluster(ready, c)
 	if page, err := q.api.BackupTargets().Page(q.r.Context(), "", 0); err == nil { // the page is worth showing without them
 		v.Backups = viewOfBackups(page.Items)
+		v.Attention = append(v.Attention, attention.OfBackups(page.Items)...)
 	}
 	return q.show("cluster.html", "Cluster", v)
 }
@@ -107,18 +100,4 @@ func size(n int64) string {
 		format = "%.1f %ciB"
 	}
 	return fmt.Sprintf(format, value, " KMGTP"[unit])
-}
-
-// Upgrading says what the members' releases mean for the store; "" if there is nothing to say.
-func (v clusterView) Upgrading() string {
-	u := v.Upgrade
-	switch {
-	case u == nil || u.Final:
-		return ""
-	case len(u.Behind) > 0:
-		return fmt.Sprintf("An upgrade is in progress: %s can’t use store version %d yet.",
-			cmp.Or(set(u.Behind), "some members"), u.StoreVersion)
-	}
-	return fmt.Sprintf("All members support store version %d. Rollback is possible until the upgrade is finalised.",
-		u.StoreVersion)
 }

@@ -20,7 +20,7 @@ func TestCluster(t *testing.T) {
 	})
 	b, base := signedIn(t, api)
 	page := b.page(base + "/cluster")
-	for _, want := range []string{"Two voters survive no failure.", "<strong>disk</strong>: full", "40 GiB", "2027-03-24", "data-confirm"} {
+	for _, want := range []string{"Two voters survive no failure.", "accepts no new runs. disk: full", "40 GiB", "2027-03-24", "data-confirm"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}

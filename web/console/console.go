@@ -67,6 +67,10 @@ type Options struct {
 	Issuers Issuers
 	// Sessions stores the tokens of issuers. Without it, they are in the cookie.
 	Sessions Sessions
+	// SignOuts makes a copy of a cookie useless after its sign-out. It may be nil.
+	SignOuts SignOuts
+	// SealKeyFlags are the arguments with which a command on this machine reads the cluster's seal key.
+	SealKeyFlags []string
 	// Logger may be nil.
 	Logger *zap.Logger
 }
@@ -135,6 +139,10 @@ func (c *Console) handler(p page) http.HandlerFunc {
 		if opener, ok := r.Context().Value(openedBy{}).(*request); ok { // its session has been checked
 			q, serve, opener.r, opener.page = opener, p.serve, r, p
 		}
+		for _, name := range []string{"id", "name", "tenant_id", "conversation_id", "organization", "stack_id", "peering_id"} {
+			r.SetPathValue(name, ui.UnmarkID(r.PathValue(name)))
+		}
+
 		w.Header().Set("Cache-Control", "no-store")
 		if err := serve(q); err != nil {
 			q.fail(err)
@@ -152,6 +160,9 @@ func (q *request) run() error {
 		q.r = q.r.WithContext(q.c.o.AwaitCurrent(q.r.Context()))
 	}
 
+	if err := q.dropSignedOut(); err != nil {
+		return err
+	}
 	if err := q.loadTokens(); err != nil {
 		return err
 	}
@@ -173,7 +184,12 @@ func (q *request) run() error {
 			return err
 		}
 	}
-	return q.page.serve(q)
+
+	q.sent = submittedBy(q.r)
+	if err := q.page.serve(q); err != nil {
+		return q.returnToForm(err)
+	}
+	return nil
 }
 
 // fail responds to a request that has failed. A page can show the reason itself, by setting problem and serving again.
@@ -187,9 +203,14 @@ func (q *request) fail(err error) {
 			zap.String("path", q.r.URL.Path), zap.String("correlation_id", f.CorrelationID), zap.Error(err))
 	}
 	if f.Code == fault.Unauthorized && !q.page.open {
-		q.signOut(q.session != nil)
+		ended := ""
+		if q.session != nil {
+			ended = endedByKey
+		}
+		q.signOut(ended)
 		return
 	}
+	q.problem = nil
 	q.status = cmp.Or(statuses[f.Code], http.StatusInternalServerError)
 	q.setRetryAfter(f)
 	if err := q.show("problem.html", cmp.Or(titles[f.Code], "Something went wrong"), f); err != nil {

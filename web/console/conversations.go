@@ -23,32 +23,51 @@ type conversationLine struct {
 
 func (q *request) listConversations() error {
 	cursor := q.query("cursor")
-	page, err := q.api.Runs(client.RunFilter{}).Page(q.r.Context(), cursor, client.MaxLimit)
+	var v conversationsView
+	next, err := q.readConversations(&v, cursor)
 	if err != nil {
 		return err
 	}
-	var v conversationsView
-	known := make(map[string]*conversationLine)
-	for i := range page.Items {
-		r := &page.Items[i]
-		if r.ConversationID == "" {
-			continue
-		}
-		c := known[r.ConversationID]
-		if c == nil {
-			c = &conversationLine{runLine: q.runLine(r)}
-			known[r.ConversationID] = c
-			v.Conversations = append(v.Conversations, c)
-		}
-		c.Runs++
-	}
+
 	if cursor != "" {
 		v.First = Root + "conversations"
 	}
-	if page.Next != "" {
-		v.Next = Root + "conversations?" + url.Values{"cursor": {page.Next}}.Encode()
+	if next != "" {
+		v.Next = Root + "conversations?" + url.Values{"cursor": {next}}.Encode()
 	}
 	return q.show("conversations.html", "Conversations", v)
+}
+
+// readConversations reads runs until it has a page of conversations, and returns the cursor to continue from.
+func (q *request) readConversations(v *conversationsView, cursor string) (next string, err error) {
+	const maxPages = 10
+	known := make(map[string]*conversationLine)
+
+	for range maxPages {
+		page, err := q.api.Runs(client.RunFilter{}).Page(q.r.Context(), cursor, client.MaxLimit)
+		if err != nil {
+			return "", err
+		}
+
+		for i := range page.Items {
+			r := &page.Items[i]
+			if r.ConversationID == "" {
+				continue
+			}
+
+			if known[r.ConversationID] == nil {
+				known[r.ConversationID] = &conversationLine{runLine: q.runLine(r)}
+				v.Conversations = append(v.Conversations, known[r.ConversationID])
+			}
+			known[r.ConversationID].Runs++
+		}
+
+		cursor = page.Next
+		if cursor == "" || len(known) >= runsPage {
+			break
+		}
+	}
+	return cursor, nil
 }
 
 // talkView is the view of talk.html.

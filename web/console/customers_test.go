@@ -54,7 +54,8 @@ func TestNewCustomer_DerivesID(t *testing.T) {
 	for _, c := range []struct{ name, id, want string }{
 		{"Müller & Sons, Ltd.", "", "tnt_muller_sons_ltd"},
 		{"東京商事", "", "tnt_[0-9a-f]{8}"},
-		{strings.Repeat("a", 200), "", "tnt_a{40}"},
+		{strings.Repeat("a", 200), "", "tnt_a{40}_[0-9a-f]{8}"},
+		{"Аптека 24", "", "tnt_24_[0-9a-f]{8}"},
 		{"Smith", "tnt_chosen", "tnt_chosen"},
 	} {
 		page, asked := addCustomer(t, url.Values{"customer_name": {c.name}, "customer_id": {c.id}})

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/web/console/internal/form"
 )
 
 // misfit is why a definition can't be stored, and where that is in the text.
@@ -78,7 +79,7 @@ func unreadable(text, noun string, into any) *misfit {
 // misfitOf returns why the node refuses a definition, which it has got as the member noun.
 func misfitOf(f *fault.Error, text, noun string) *misfit {
 	field, _ := f.Details["field"].(string)
-	m := &misfit{Field: strings.TrimPrefix(field, noun+"."), Message: f.Message}
+	m := &misfit{Field: strings.TrimPrefix(field, noun+"."), Message: form.WithoutPaths(f.Message)}
 	if end := find(text, m.Field); end > 0 {
 		m.at(text, end)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -15,7 +16,9 @@ const (
 	// maxForm is as much as the API takes as a body.
 	maxForm = 1 << 20
 	// maxUpload is for a form with files: the largest file that the API takes, and the other fields.
-	maxUpload = 16<<20 + maxForm
+	maxUpload = maxUploadedFiles + maxForm
+	// maxUploadedFiles is for the files of a form together.
+	maxUploadedFiles = 16 << 20
 	// maxSignIn is for the form that anybody may send, for which no memory is reserved.
 	maxSignIn = 64 << 10
 )
@@ -44,6 +47,9 @@ func (q *request) readForm() error {
 	}
 
 	length := q.r.ContentLength
+	if length > limit && q.page.files {
+		return q.readWithoutFiles()
+	}
 	if length > limit {
 		q.dropBody(q.r.Body)
 		return errFormTooLarge(limit)
@@ -66,6 +72,9 @@ func (q *request) readForm() error {
 	err := parse()
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
 		q.dropBody(body)
+		if q.page.files {
+			return errFilesTooLarge()
+		}
 		return errFormTooLarge(limit)
 	}
 	if err != nil {
@@ -78,6 +87,45 @@ func (q *request) readForm() error {
 
 func errFormTooLarge(limit int64) error {
 	return fault.New(fault.PayloadTooLarge, "The form exceeds the size limit of %s. Nothing was changed.", size(limit))
+}
+
+func errFilesTooLarge() error {
+	return fault.New(fault.PayloadTooLarge, "The files must total at most %s. Nothing was uploaded.",
+		size(maxUploadedFiles)).With("field", "file")
+}
+
+// readWithoutFiles reads the other fields of a form whose files are too large, so that its page can return them.
+func (q *request) readWithoutFiles() error {
+	defer q.dropBody(q.r.Body)
+	if err := q.reserve(maxForm); err != nil {
+		return err
+	}
+
+	_ = http.NewResponseController(q.w).SetReadDeadline(time.Now().Add(formPatience))
+	q.r.Body = http.MaxBytesReader(q.w, q.r.Body, 4*maxUpload)
+	parts, err := q.r.MultipartReader()
+	if err != nil {
+		return errFormTooLarge(maxForm)
+	}
+
+	q.r.PostForm = url.Values{}
+	q.uploadRefusal = errFilesTooLarge()
+	for left := int64(maxForm); left > 0; left -= valueWeight {
+		part, err := parts.NextPart()
+		if errors.Is(err, io.EOF) {
+			return q.reserve(int64(q.countValues()) * valueWeight)
+		}
+		if err != nil {
+			return q.uploadRefusal
+		}
+
+		if part.FileName() == "" {
+			text, _ := io.ReadAll(io.LimitReader(part, left)) // the next part fails too
+			q.r.PostForm.Add(part.FormName(), string(text))
+			left -= int64(len(text) + len(part.FormName()))
+		}
+	}
+	return errFormTooLarge(maxForm)
 }
 
 // parseFiles reads a form that may have files, which stay in memory.

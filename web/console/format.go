@@ -33,7 +33,7 @@ var functions = template.FuncMap{
 	"short": short, "clip": clip, "pretty": pretty, "line": line, "path": ui.Path, "label": label,
 	"dollars": dollars, "price": price, "quote": shellQuote, "reached": reachedBy, "schema": schema, "peer": peerPath,
 	"exact": exactDollars, "words": words, "partner": partners.Path, "partnerName": partners.Name,
-	"plural": ui.Plural, "noun": ui.Noun, "toolName": toolName,
+	"plural": ui.Plural, "noun": ui.Noun, "toolName": toolName, "reason": reason,
 	"markdown": renderMarkdown, "input": (*client.Text).LastText, "results": resultFiles,
 	"millis": func(ms int64) string { return took(time.Duration(ms) * time.Millisecond) },
 	"age":    func(t time.Time) string { return took(time.Since(t)) },

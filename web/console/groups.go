@@ -1,15 +1,11 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"slices"
 	"strings"
 
-	"go.uber.org/zap"
-
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/apiimport"
 	"github.com/nexixai/agentos/web/console/internal/backends"
 	"github.com/nexixai/agentos/web/console/internal/connections"
@@ -52,17 +48,15 @@ func (q *request) ui() *ui.Request {
 	return &ui.Request{
 		Request: q.r, API: q.api, TenantID: q.session.TenantID, Organization: q.c.o.Organization,
 		AdminAPI: q.c.o.Operators, AdminURL: q.c.o.AdminURL, May: q.rights().May, Show: q.showPage, Open: q.open,
-		CellFormats: q.c.o.CellFormats,
-		Detour:      detour{q},
+		CellFormats:   q.c.o.CellFormats,
+		UploadRefusal: q.uploadRefusal,
+		Detour:        detour{q},
 	}
 }
 
 func (q *request) showPage(p ui.Page) error {
-	if f := fault.Of(p.Refusal); f != nil {
-		if q.status = cmp.Or(statuses[f.Code], http.StatusBadRequest); f.Code == fault.Internal {
-			q.status = http.StatusInternalServerError
-			q.c.log.Error("failed to apply console form", zap.String("path", q.r.URL.Path), zap.Error(p.Refusal))
-		}
+	if p.Refusal != nil {
+		q.refuse(p.Refusal)
 	}
 	return q.show(p.Template, p.Title, p.View)
 }

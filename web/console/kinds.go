@@ -47,6 +47,7 @@ var (
 		Blank:    "{\n  \"redact\": [\"email\", \"phone\", \"card\", \"iban\", \"ssn\", \"ip\", \"secret\"]\n}",
 		fields:   objectform.Ruleset,
 		line:     policyLine, try: (*request).tryPolicy, Hint: "Enter text to check",
+		beside: besideRuleset, acts: map[string]action{"default": makeDefaultRuleset},
 	}
 )
 
@@ -119,6 +120,25 @@ func policyLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine,
 	}
 	builtIn := p.ID == defaultRuleset || p.ID == "pol_reversible" && p.CreatedAt == nil
 	return l, !builtIn
+}
+
+// besideRuleset says whether a ruleset is the tenant's default. Only the admin API knows.
+func besideRuleset(q *request, v *objectView, _ json.RawMessage) error {
+	if !q.c.o.Operators {
+		v.DefaultAt = q.c.o.AdminURL + ui.Path("policies", v.ID)
+		return nil
+	}
+
+	if t, err := q.api.GetTenant(q.r.Context(), q.session.TenantID); err == nil { // the page is worth showing without it
+		v.IsDefault = t.DefaultPolicyID == v.ID
+		v.MayBeDefault = !v.IsDefault
+	}
+	return nil
+}
+
+func makeDefaultRuleset(q *request, policyID string) (string, error) {
+	_, err := q.api.UpdateTenant(q.r.Context(), q.session.TenantID, client.TenantUpdate{DefaultPolicyID: client.Some(policyID)})
+	return ui.Path("policies", policyID), err
 }
 
 // callers are the agents that can call a tool, by which it is tried.
@@ -211,7 +231,7 @@ var issuers = &objects{
 		}
 		return l, true
 	},
-	try: (*request).tryToken, Hint: "Paste a token to see its permissions", secret: true,
+	try: (*request).tryToken, Hint: "Paste a token to see its permissions", Secret: true,
 }
 
 // tryToken says what a token may do, and which rule decides it.

@@ -45,7 +45,7 @@ func (q *request) followRun() error {
 	}
 	l := &live{
 		q: q, runID: runID, once: q.query("once"), after: after, out: pusher{q.w, http.NewResponseController(q.w)}, texts: make(map[string]writing),
-		t: timeline{keep: window, began: head.CreatedAt, at: head.Elsewhere}, file: "run.html",
+		t: timeline{keep: window, began: head.CreatedAt, at: head.Elsewhere, started: head.StartedAt != nil}, file: "run.html",
 	}
 	l.t.nameOf = q.liveNames(ctx, runID)
 	if q.query("view") == "chat" {

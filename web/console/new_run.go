@@ -21,8 +21,8 @@ type newRunView struct {
 	// Like is a run that the new one is to be bound like, or "".
 	Like     string
 	Waits    []choice // how long the run may wait for people
-	Attached []string // the ids of files that were uploaded already, each behind the type of its part and a space
-	Once     string   // the idempotency key of the form
+	Attached []attachment
+	Once     string // the idempotency key of the form
 }
 
 // waits are the times to choose from that a run may wait for approvals and answers, beyond its time-out.
@@ -46,7 +46,7 @@ func (q *request) showNewRun() error {
 	if q.problem != nil {
 		given = func(name string) (string, bool) { return q.form(name), q.r.PostForm.Has(name) }
 	}
-	v := newRunView{Attached: q.r.PostForm["attached"], Once: id.New(id.Idempotency)}
+	v := newRunView{Attached: q.attachments(), Once: id.New(id.Idempotency)}
 	if runID := cmp.Or(q.form("like"), q.query("like")); runID != "" {
 		r, err := q.api.GetRun(q.r.Context(), runID)
 		switch {
@@ -102,6 +102,9 @@ func (q *request) wanted() (client.RunCreate, error) {
 		}
 		if err != nil {
 			return req, err
+		}
+		if r.Candidate {
+			return req, fault.Invalid("like", "That run has tried an unsaved draft, and a reply would run the saved agent instead.")
 		}
 		req = r.Request()
 	}
@@ -170,7 +173,7 @@ func (q *request) createRun() error {
 		err = fault.Invalid("agent", "Agent %s was not found locally or through a route.", agentID)
 	}
 	if err != nil {
-		return q.again(err, Root+"runs/new", (*request).showNewRun)
+		return q.again(q.aboutAttachments(err), Root+"runs/new", (*request).showNewRun)
 	}
 	if back := q.form("back"); back != "" {
 		return q.redirect(ownPath(back))
@@ -191,30 +194,43 @@ func (q *request) input() (client.Text, error) {
 		case "image/png", "image/jpeg", "image/gif", "image/webp":
 			kind = "image"
 		}
-		q.r.PostForm.Add("attached", kind+" "+f.ID)
+		q.r.PostForm.Add("attached", kind+" "+f.ID+" "+f.Name)
 	}
 	if strings.TrimSpace(text) == "" {
 		return client.Text{}, fault.Invalid("text", "Enter an input for the run.")
 	}
-	attached := q.r.PostForm["attached"]
+	attached := q.attachments()
 	if len(attached) == 0 {
 		return client.Text{Text: text}, nil
 	}
 	var parts []client.InputPart
 	for _, a := range attached {
-		kind, fileID, _ := strings.Cut(a, " ")
-		parts = append(parts, client.InputPart{Type: kind, FileID: fileID})
+		parts = append(parts, client.InputPart{Type: a.Type, FileID: a.FileID})
 	}
 	parts = append(parts, client.InputPart{Type: "text", Text: text})
 	return client.Text{Type: "messages", Messages: []client.InputMessage{{Role: "user", Content: parts}}}, nil
 }
 
-// AttachedIDs are the ids of the files that were uploaded already.
-func (v newRunView) AttachedIDs() []string {
-	var all []string
-	for _, a := range v.Attached {
-		_, fileID, _ := strings.Cut(a, " ")
-		all = append(all, fileID)
+// attachment is a file that a refused form has uploaded. Its checkbox has the three values, between spaces.
+type attachment struct{ Type, FileID, Name string }
+
+// attachments returns the uploaded files that the form still attaches.
+func (q *request) attachments() (all []attachment) {
+	for _, value := range q.r.PostForm["attached"] {
+		kind, rest, _ := strings.Cut(value, " ")
+		fileID, name, _ := strings.Cut(rest, " ")
+		all = append(all, attachment{kind, fileID, name})
 	}
 	return all
+}
+
+// aboutAttachments returns a refusal with the names of the attached files instead of their ids.
+func (q *request) aboutAttachments(err error) error {
+	f := *fault.Of(err)
+	for _, a := range q.attachments() {
+		if a.Name != "" {
+			f.Message = strings.ReplaceAll(f.Message, a.FileID, a.Name)
+		}
+	}
+	return &f
 }

@@ -53,7 +53,7 @@ func TestNewRun_Files(t *testing.T) {
 	b, base := signedIn(t, api)
 	fields := map[string]string{"token": token(t, b.page(base+"/runs/new")), "agent": "agt_a", "text": "what is this?"}
 	status, page := b.send(base+"/runs/new", fields, "photo.png", "pixels")
-	if status != 429 || !strings.Contains(page, `name="attached" value="image file_1"`) || !strings.Contains(page, "what is this?") {
+	if status != 429 || !strings.Contains(page, `name="attached" value="image file_1 " checked`) || !strings.Contains(page, "what is this?") {
 		t.Errorf("refused: %d\n%s", status, page)
 	}
 	want := `"content":[{"type":"image","text":"","file_id":"file_1"},{"type":"text","text":"what is this?"}]`
@@ -72,7 +72,7 @@ func TestNewRun_Files(t *testing.T) {
 	if status, page := b.do("POST", base+"/files", again); status != 400 || !strings.Contains(page, "Choose a file first.") {
 		t.Errorf("no file: %d\n%s", status, page)
 	}
-	if status, page := b.send(base+"/files", fields, "big.bin", strings.Repeat("x", 18<<20)); status != 413 || !strings.Contains(page, "The form exceeds the size limit") {
+	if status, page := b.send(base+"/files", fields, "big.bin", strings.Repeat("x", 18<<20)); status != 413 || !strings.Contains(page, "The files must total at most 16 MiB.") {
 		t.Errorf("a file that is too large: %d\n%s", status, page)
 	}
 }

@@ -44,8 +44,8 @@ type objects struct {
 	// try tries one with a text, and returns what came of it. Hint says what the text is; "" means that there is nothing to try.
 	try  func(q *request, objectID, text string) (*tried, error)
 	Hint string
-	// secret says that the text is a secret, and isn't shown again.
-	secret bool
+	// Secret says that the text is a secret, and isn't shown again.
+	Secret bool
 	// beside reads what the page of one shows beside its definition; nil means nothing. acts are its further buttons, by the value of do.
 	beside func(q *request, v *objectView, raw json.RawMessage) error
 	acts   map[string]action
@@ -117,6 +117,9 @@ type objectView struct {
 	Callers  *callers
 	Tool     *client.Tool
 	Route    *routeCard
+	// IsDefault and MayBeDefault concern a ruleset. DefaultAt is its page on the admin listener, if this isn't that.
+	IsDefault, MayBeDefault bool
+	DefaultAt               string
 }
 
 // list shows all objects, page by page.
@@ -271,11 +274,10 @@ func (o *objects) put(q *request) error {
 		if overlap.Happened {
 			return o.correct(q, &objectView{objectLine: objectLine{ID: objectID}, Text: text, Overlap: overlap})
 		}
-		f := fault.Of(err)
-		if !correctable(f) && f.Details["field"] == nil { // what it names isn't there
+		if !correctable(fault.Of(err)) {
 			return err
 		}
-		wrong, q.status = misfitOf(f, text, o.kind.Noun), statuses[f.Code]
+		wrong = misfitOf(q.refuse(err), text, o.kind.Noun)
 		if made && wrong.Field == o.kind.IDField {
 			wrong, wrongID = nil, wrong.Message
 		}
@@ -286,7 +288,15 @@ func (o *objects) put(q *request) error {
 // correct shows the form again that could not be saved.
 func (o *objects) correct(q *request, v *objectView) error {
 	q.status = cmp.Or(q.status, http.StatusBadRequest)
-	q.address = ui.Path(o.Page, cmp.Or(q.r.PathValue("id"), "new"))
+	q.address = ui.NewPath(o.Page)
+	if !v.New {
+		q.address = ui.Path(o.Page, v.ID)
+		if stored, err := o.read(q, v.ID); err == nil { // it may be deleted, or the store unavailable
+			stored.Text, stored.Overlap, stored.Wrong = v.Text, v.Overlap, v.Wrong
+			v = stored
+		}
+	}
+
 	v.objects, v.Own, v.Draft, v.ManagedBy = o, true, true, q.form("managed_by")
 	return o.show(q, v)
 }
@@ -327,7 +337,7 @@ func (o *objects) store(q *request, objectID, text string, call client.Call) (*c
 
 // free returns an error if the tenant has an object with this id.
 func (o *objects) free(q *request, objectID string) error {
-	a, err := q.api.Do(q.r.Context(), client.Request{Method: http.MethodGet, Path: o.kind.Path + "/" + url.PathEscape(objectID)})
+	a, err := q.api.Do(q.ui().Probe(), client.Request{Method: http.MethodGet, Path: o.kind.Path + "/" + url.PathEscape(objectID)})
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -360,17 +370,16 @@ func (o *objects) tryOut(q *request) error {
 	text := strings.ReplaceAll(q.form("text"), "\r\n", "\n")
 	result, err := o.try(q, objectID, text)
 	if err != nil {
-		f := fault.Of(err)
-		if !correctable(f) {
+		if !correctable(fault.Of(err)) {
 			return err
 		}
-		result, q.status = &tried{Status: "failed", Text: f.Message}, statuses[f.Code]
+		result = &tried{Status: "failed", Text: reason(q.refuse(err))}
 	}
 	v, err := o.read(q, objectID)
 	if err != nil {
 		return err
 	}
-	if o.secret {
+	if o.Secret {
 		text = ""
 	}
 	q.address, v.Input, v.Result = ui.Path(o.Page, objectID), text, result

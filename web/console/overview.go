@@ -3,13 +3,13 @@ package console
 import (
 	"cmp"
 	"context"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/nexixai/agentos/api/attention"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/firststeps"
@@ -254,51 +254,43 @@ func (q *request) spend(ctx context.Context) (spend, error) {
 	return s, nil
 }
 
-// clusterHealth is the state of the node that serves the page. Only operators get that of the members.
+// clusterHealth is the state of the node that serves the page, with all warnings that the reader may see.
+// Only operators get the state of the members.
 type clusterHealth struct {
 	State          string
 	Members, Alive int
-	Warnings       []string
+	Warnings       []attention.Warning
 }
 
 func (q *request) clusterHealth(ctx context.Context) (clusterHealth, error) {
-	h := clusterHealth{State: "healthy"}
-	ready, err := q.api.Ready(ctx)
-	if ready == nil {
-		return h, cmp.Or[error](err, fault.New(fault.Unavailable, "Failed to get the node’s status."))
+	report := attention.Read(ctx, attention.Reader{API: q.api, May: q.rights().May, AdminAPI: q.c.o.Operators})
+	h := clusterHealth{State: "healthy", Warnings: report.Warnings}
+	if report.Ready == nil {
+		return h, fault.New(fault.Unavailable, "Failed to get the node’s status.")
 	}
-	if ready.Drained() {
-		h.State = "draining"
-	} else if !ready.Ready() {
-		h.State = "unhealthy"
-	}
-	if !q.c.o.Operators || !q.rights().May("platform:admin") {
-		return h, nil
-	}
-	c, err := q.api.BriefCluster(ctx)
-	if err != nil {
-		return h, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(ready.Dependencies)) {
-		if state := ready.Dependencies[name]; state != "ok" {
-			h.Warnings = append(h.Warnings, state)
-		}
-	}
-	for _, m := range c.Members {
-		if h.Members++; m.Status == "alive" {
-			h.Alive++
-		} else if m.Problem == "" { // otherwise the cluster's warnings name it
-			h.Warnings = append(h.Warnings, m.StackID+" is "+m.Status+".")
+
+	impaired := report.HasFault("cluster", "backends", "backups")
+	leaderless := false
+	if c := report.Cluster; c != nil {
+		leaderless = c.Leader == nil
+		h.Members = len(c.Members)
+		for _, m := range c.Members {
+			impaired = impaired || m.Problem != ""
+			if m.Status == "alive" {
+				h.Alive++
+			}
 		}
 	}
 
-	impaired := slices.ContainsFunc(c.Members, func(m client.Member) bool { return m.Status != "alive" || m.Problem != "" })
-	if c.Leader == nil {
+	switch {
+	case leaderless:
 		h.State = "unhealthy"
-	} else if impaired && h.State == "healthy" {
+	case report.Ready.Drained():
+		h.State = "draining"
+	case !report.Ready.Ready():
+		h.State = "unhealthy"
+	case impaired:
 		h.State = "degraded"
 	}
-	h.Warnings = append(h.Warnings, c.Warnings...)
-	h.Warnings = h.Warnings[:min(len(h.Warnings), overviewRows)]
 	return h, nil
 }

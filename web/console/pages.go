@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -224,12 +225,16 @@ func (q *request) show(name, title string, view any) error {
 		here, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(q.address, q.r.URL.Path), Root), "?")
 		f.rights, f.Menu, f.Operators = q.rights(), q.menuAt(here), q.c.o.Operators
 		f.PlatformOnly = f.InPlatformTenant() && f.Here != "" &&
-			slices.Contains([]string{"runs", "calls", "agents", "agents/new", "tools", "documents", "catalog", "usage"}, here)
+			slices.Contains([]string{"runs", "calls", "agents", "agents/new", "tools", "documents", "catalog"}, here)
 	}
 	page, err := q.render(name, "layout", f)
 	if err != nil {
 		return err
 	}
+	if q.status >= http.StatusBadRequest {
+		page = legible(form.Refill(page, q.sent.action, q.sent.values))
+	}
+
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	if q.status != 0 {
 		q.w.WriteHeader(q.status)

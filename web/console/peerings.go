@@ -83,13 +83,29 @@ func (q *request) changePeering() (err error) {
 		_, err = q.api.SuspendPeering(ctx, peeringID)
 	case "resume":
 		_, err = q.api.ResumePeering(ctx, peeringID)
+	case "withdraw":
+		err = q.withdrawInvitation(peeringID)
 	default:
-		err = fault.Invalid("do", "The peering action must be \"check\", \"suspend\" or \"resume\".")
+		err = fault.Invalid("do", "The peering action must be \"check\", \"suspend\", \"resume\" or \"withdraw\".")
 	}
 	if err != nil {
 		return q.again(err, ui.Path("peerings", peeringID), (*request).showPeering)
 	}
 	return q.redirect(ui.Path("peerings", peeringID))
+}
+
+// withdrawInvitation revokes a peering, unless its invitation has been accepted since the page was shown.
+func (q *request) withdrawInvitation(peeringID string) error {
+	var read client.Answer
+	p, err := q.api.With(client.Call{Answer: &read, Consistency: client.Linearizable}).GetPeering(q.r.Context(), peeringID)
+	if err != nil {
+		return err
+	}
+
+	if p.State != "invited" {
+		return fault.New(fault.Conflict, "The invitation can’t be withdrawn, because the peering is %s by now.", p.State)
+	}
+	return q.api.With(client.Call{IfMatch: read.ETag()}).RevokePeering(q.r.Context(), peeringID)
 }
 
 // reachedBy says how a connection gets to an address of a peer.

@@ -25,6 +25,10 @@ type request struct {
 	// problem is why the form could not be applied that the page shows again, and address that of the page: the form has its own.
 	problem *fault.Error
 	address string
+	// sent is the form that the request has sent. A refusal returns its input.
+	sent submitted
+	// uploadRefusal is set if the form's files were too large, and only its other fields were read.
+	uploadRefusal error
 	// done says what a form has changed; nil if none was sent.
 	done *done
 	// listings caches the lists that exists has read, by section.
@@ -105,21 +109,5 @@ func (q *request) redirect(path string) error {
 // after shows the page at address after a change, and says what was done.
 func (q *request) after(d done, address string, show func(*request) error) error {
 	q.done, q.address = &d, address
-	return show(q)
-}
-
-// correctable reports whether a form can be sent once more after an error, changed or a bit later. Its page is then shown with what was typed.
-func correctable(f *fault.Error) bool {
-	return f.Code != fault.Unauthorized && f.Code != fault.NotFound && f.Code != fault.Internal
-}
-
-// again shows the page at address once more after a change has failed, with the reason. Errors that concern the session are returned.
-func (q *request) again(err error, address string, show func(*request) error) error {
-	f := fault.Of(err)
-	if !correctable(f) {
-		return err
-	}
-	q.problem, q.address, q.status = f, address, statuses[f.Code]
-	q.setRetryAfter(f)
 	return show(q)
 }

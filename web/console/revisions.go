@@ -2,8 +2,8 @@ package console
 
 import (
 	"fmt"
-	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
@@ -50,7 +50,7 @@ func (q *request) listRevisions() error {
 		}
 		all = append(all, next.Items...)
 	}
-	v := revisionsView{Agent: current, Pages: q.paging("agents/"+url.PathEscape(agentID)+"/revisions", page.Next)}
+	v := revisionsView{Agent: current, Pages: q.paging(strings.TrimPrefix(ui.Path("agents", agentID, "revisions"), Root), page.Next)}
 	for i, a := range page.Items {
 		r := revision{Agent: a, Oldest: i+1 == len(all), Revert: differences(current, &a)}
 		if r.Oldest {

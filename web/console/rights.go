@@ -30,6 +30,11 @@ func (r rights) May(scope string) bool {
 	return scope == "" || !r.known || slices.Contains(r.Scopes, scope)
 }
 
+// MayAll reports whether the reader has all scopes, as changing a key with those scopes requires.
+func (r rights) MayAll(scopes []string) bool {
+	return !slices.ContainsFunc(scopes, func(scope string) bool { return !r.May(scope) })
+}
+
 // MayAddRun reports whether creating a run in a conversation, whose ID may be "", is worth offering.
 func (r rights) MayAddRun(conversationID string) bool {
 	foreign := r.ForeignConversation != nil && r.ForeignConversation(conversationID)

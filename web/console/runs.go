@@ -94,7 +94,7 @@ func (q *request) listRuns() error {
 		Conversation: strings.TrimSpace(q.query("conversation")), Label: strings.TrimSpace(q.query("label")), Since: q.query("since"), Until: q.query("until"), Checks: q.query("checks"),
 	}
 	if strings.HasPrefix(f.Search, string(id.Run)) && id.Valid(f.Search) { // however old it is
-		if _, err := q.api.GetRun(q.r.Context(), f.Search); err == nil {
+		if _, err := q.api.GetRun(q.ui().Probe(), f.Search); err == nil {
 			return q.redirect(ui.Path("runs", f.Search))
 		}
 	}

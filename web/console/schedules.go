@@ -25,7 +25,7 @@ var schedules = &objects{
 		s := decoded[client.Schedule](raw)
 		slices.Reverse(s.Skips) // the newest first
 		v.Schedule = &scheduleCard{
-			Schedule: s, AgentID: agentOf(&s), TriedEvent: q.form("event"), ReadsRuns: q.rights().May("runs:read"),
+			Schedule: s, AgentID: agentOf(&s), ReadsRuns: q.rights().May("runs:read"),
 		}
 		if s.Event != nil {
 			v.showTrigger(q, s)
@@ -65,8 +65,6 @@ type scheduleCard struct {
 	AgentID string
 	// ReadsRuns says that the reader may open runs.
 	ReadsRuns bool
-	// TriedEvent is the event that the reader has just tried without success.
-	TriedEvent string
 }
 
 // scheduleAnAgent puts an agent that exists into the definition of a new schedule, if there is one.

@@ -67,7 +67,7 @@ func (c *Console) session(r *http.Request) *session {
 // signInView is the view of sign-in.html.
 type signInView struct {
 	Next    string // the page to open afterwards
-	Ended   bool   // the session has ended with its key
+	Ended   string // endedByKey, endedHere or ""
 	Problem string // with the key
 	Refusal string // why an issuer has signed nobody in
 	Issuers []issuerLink
@@ -78,7 +78,7 @@ func (q *request) showSignIn() error {
 	if q.session != nil {
 		return q.redirect(ownPath(q.query("next")))
 	}
-	return q.show("sign-in.html", "Sign in", signInView{Next: ownPath(q.query("next")), Ended: q.query("ended") != "", Issuers: q.issuers(ownPath(q.query("next")))})
+	return q.show("sign-in.html", "Sign in", signInView{Next: ownPath(q.query("next")), Ended: q.query("ended"), Issuers: q.issuers(ownPath(q.query("next")))})
 }
 
 // signIn begins a session with an API key, after one call that shows whether the key is valid. Invalid ones count against the caller's
@@ -143,8 +143,8 @@ func (q *request) reopen() error {
 	return nil
 }
 
-// signOut ends the session, and leads to the form to sign in, from which a reader comes back here. ended says that the key isn't valid any more.
-func (q *request) signOut(ended bool) {
+// signOut ends the session, and leads to the form to sign in, from which a reader comes back here. ended is the reason, or "".
+func (q *request) signOut(ended string) {
 	if q.r.Header.Get("Accept") == "text/event-stream" { // the page loads itself again then, and is led to the form
 		http.Error(q.w, "Your console session has ended; sign in again.", http.StatusUnauthorized)
 		return
@@ -161,24 +161,19 @@ func (q *request) signOut(ended bool) {
 	} else if next := q.form("next"); next != "" {
 		query.Set("next", ownPath(next))
 	}
-	if ended {
-		query.Set("ended", "key")
+	if ended != "" {
+		query.Set("ended", ended)
 	}
 	http.Redirect(q.w, q.r, strings.TrimSuffix(Root+"sign-in?"+query.Encode(), "?"), http.StatusSeeOther)
 }
 
 // checkSession answers with 204 if a form would be accepted as far as its session, token and size go.
+// Pages that a member of the previous release has served ask before they send an editor.
 func (q *request) checkSession() error {
 	if _, err := q.tenantOf(q.session.Key); fault.Is(err, fault.Unauthorized) {
 		return err
 	}
 	q.w.WriteHeader(http.StatusNoContent)
-	return nil
-}
-
-// endSession is the button to sign out.
-func (q *request) endSession() error {
-	q.signOut(false)
 	return nil
 }
 

@@ -19,20 +19,19 @@ const day = 24 * time.Hour
 
 // tenantsView is the view of tenants.html.
 type tenantsView struct {
-	Tenants        []tenantLine
-	Storage        *client.RunStorage // nil if the node doesn't know it
-	Deletions      []client.TenantDeletion
-	First, Next    string // the addresses of other pages of the list
-	Plans          []string
-	ID, Name, Plan string // of a new tenant, as somebody has written them
-	Once           string // the idempotency key of the form
+	Tenants     []tenantLine
+	Storage     *client.RunStorage // nil if the node doesn't know it
+	Deletions   []client.TenantDeletion
+	First, Next string // the addresses of other pages of the list
+	Plans       []string
+	Once        string // the idempotency key of the form
 }
 
 // tenantLine is a tenant as the pages show it.
 type tenantLine struct {
 	client.Tenant
-	// Bytes is how much disk its runs take, if it is one of the largest that keep them for ever.
-	Bytes int64
+	// Bytes is how much disk its runs take, if it is one of the largest that keep them for ever; otherwise nil.
+	Bytes *int64
 }
 
 // Kept is how long its runs are kept after they have ended.
@@ -62,14 +61,14 @@ func (t tenantLine) Limits() string {
 			all = append(all, ui.Plural(*b.MaxTokens, "token")+" per "+b.Window)
 		}
 		if b.MaxCostUSD != nil {
-			all = append(all, roundedDollars(*b.MaxCostUSD)+" per "+b.Window)
+			all = append(all, dollars(*b.MaxCostUSD)+" per "+b.Window)
 		}
 	}
 	return cmp.Or(strings.Join(all, " · "), "no limit on runs, tokens or cost")
 }
 
 // runStorage returns how much disk runs take on this node, and those of each tenant as far as it is known.
-func (q *request) runStorage() (*client.RunStorage, map[string]int64) {
+func (q *request) runStorage() (*client.RunStorage, map[string]*int64) {
 	if !q.rights().May("platform:admin") {
 		return nil, nil
 	}
@@ -77,9 +76,9 @@ func (q *request) runStorage() (*client.RunStorage, map[string]int64) {
 	if err != nil || c.RunStorage == nil { // the page is worth showing without it
 		return nil, nil
 	}
-	of := make(map[string]int64)
+	of := make(map[string]*int64)
 	for _, t := range c.RunStorage.KeptForEver {
-		of[t.TenantID] = t.Bytes
+		of[t.TenantID] = &t.Bytes
 	}
 	return c.RunStorage, of
 }
@@ -91,10 +90,10 @@ func (q *request) listTenants() error {
 		return err
 	}
 	v := tenantsView{
-		Plans: []string{"demo", "standard", "enterprise"}, ID: q.form("id"), Name: q.form("name"), Plan: q.form("plan"),
-		Once: id.New(id.Idempotency),
+		Plans: []string{"demo", "standard", "enterprise"},
+		Once:  id.New(id.Idempotency),
 	}
-	var of map[string]int64
+	var of map[string]*int64
 	v.Storage, of = q.runStorage()
 	for _, t := range page.Items {
 		v.Tenants = append(v.Tenants, tenantLine{t, of[t.ID]})
@@ -121,6 +120,19 @@ func (q *request) createTenant() error {
 	return q.redirect(ui.Path("tenants", t.ID))
 }
 
+// chosenTenant returns the tenant that a parameter of the address names, or else the reader's, and the tenants
+// to choose from. Only a platform administrator has a choice.
+func (q *request) chosenTenant(parameter string) (tenantID string, all []client.Tenant) {
+	if !q.rights().May("platform:admin") {
+		return q.session.TenantID, nil
+	}
+
+	if q.c.o.Operators {
+		all = ui.Items(q.api.Tenants().Page(q.r.Context(), "", client.MaxLimit))
+	}
+	return cmp.Or(strings.TrimSpace(q.query(parameter)), q.session.TenantID), all
+}
+
 // tenantView is the view of tenant.html.
 type tenantView struct {
 	tenantLine
@@ -130,13 +142,26 @@ type tenantView struct {
 	AboutKeys bool
 	// Principal selects the keys that it owns, has issued or has rotated.
 	Principal string
-	// Typed has the fields of the form for a new key, after it was refused.
-	Typed url.Values
-	Parts []*partForm
-	Roles []string
-	Once  string // the idempotency key of the form for a new key
+	Parts     []*partForm
+	Roles     []choice
+	Once      string // the idempotency key of the form for a new key
 	// Issued is the key that was just issued. Its secret isn't shown again.
 	Issued *client.Key
+}
+
+// keyRoles returns the roles for a tenant's new key, the narrowest first, with what their holders see.
+func keyRoles(t *client.Tenant) []choice {
+	roles := []choice{
+		{Value: "tenant_member", Name: "a person who sees only their own runs"},
+		{Value: "tenant_user", Name: "a person who sees everybody’s runs"},
+		{Value: "tenant_admin", Name: "a person who sees and changes everything"},
+		{Value: "tenant_service", Name: "a program that sees everybody’s runs"},
+		{Value: "tenant_worker", Name: "a program that sees only its tool calls"},
+	}
+	if slices.Contains(t.Metadata.Tags, "customer") {
+		roles = slices.Insert(roles, 0, choice{Value: "tenant_customer", Name: "a customer who sees its own runs and bills"})
+	}
+	return roles
 }
 
 func (q *request) showTenant() error { return q.tenant(nil, nil) }
@@ -150,16 +175,8 @@ func (q *request) tenant(refused *partForm, issued *client.Key) error {
 	}
 	_, of := q.runStorage()
 	v := tenantView{tenantLine: tenantLine{*t, of[t.ID]}, Issued: issued, Once: id.New(id.Idempotency)}
-	v.Roles = []string{"tenant_user", "tenant_member", "tenant_admin", "tenant_service", "tenant_worker"}
-	if slices.Contains(t.Metadata.Tags, "customer") {
-		v.Roles = slices.Insert(v.Roles, 0, "tenant_customer")
-	}
-
+	v.Roles = keyRoles(t)
 	v.AboutKeys = q.form("do") == "issue" || q.form("do") == "revoke"
-	if q.problem != nil && q.form("do") == "issue" {
-		v.Typed = q.r.PostForm
-	}
-
 	v.Principal = strings.TrimSpace(q.query("of"))
 	keys, err := q.api.KeysOf(tenantID, v.Principal).Page(ctx, "", client.MaxLimit)
 	if err != nil {
@@ -235,6 +252,10 @@ func (q *request) revokeKey(tenantID, here string) error {
 // issueKey issues a key for a person or a program, as the role says.
 func (q *request) issueKey(tenantID string) (*client.Key, error) {
 	role := q.form("role")
+	if role == "" {
+		return nil, fault.Invalid("role", "You must choose a role.")
+	}
+
 	k := client.KeyCreate{PrincipalID: strings.TrimSpace(q.form("principal")), PrincipalType: "user", Roles: []string{role}}
 	k.AgentIDs = strings.Fields(strings.ReplaceAll(q.form("agents"), ",", " "))
 	if role == "tenant_service" || role == "tenant_worker" {
@@ -255,7 +276,7 @@ func (q *request) issueKey(tenantID string) (*client.Key, error) {
 	var answer client.Answer
 	key, err := q.api.With(client.Call{IdempotencyKey: q.form("once"), Answer: &answer}).IssueKey(q.r.Context(), tenantID, k)
 	if warnings := answer.Warnings(); len(warnings) > 0 {
-		q.done = &done{Text: strings.Join(warnings, " ")}
+		q.done = &done{Text: "The key was created.", Warnings: warnings}
 	}
 	return key, err
 }

@@ -24,6 +24,8 @@ type timeline struct {
 	// began is the time of the journal's first event, and at the organisation that works on the run if that isn't this one.
 	began time.Time
 	at    string
+	// started says that a node has begun the run.
+	started bool
 	// chat is the run's id if the timeline is a turn of a chat, where it keeps the ids of items unique.
 	chat string
 	// nameOf returns the name of a principal in an event, or "". It may be nil.
@@ -48,6 +50,8 @@ type item struct {
 	Error string
 	// Remark is what a model has written beside its tool calls.
 	Remark string
+	// CallID is the id of the call or step, and Decided says who or what has ended its wait for a person.
+	CallID, Decided string
 	// Child is the run that the call created.
 	Child string
 	// At is the organisation where it happened, if it isn't this node's.
@@ -169,6 +173,7 @@ func (t *timeline) end(e *client.Event, p *journalPayload) (changed []*item) {
 	for _, i := range t.open {
 		i.endWait()
 		i.State, i.Until = how, e.Time.Sub(t.began)
+		i.Decided = cmp.Or(i.Decided, "no longer waits: "+how)
 		changed = append(changed, i)
 	}
 	clear(t.open)
@@ -264,10 +269,12 @@ func (t *timeline) tool(e *client.Event, p *journalPayload) []*item {
 	switch e.Type {
 	case "agentos.tool.call.decided":
 		i.State = map[string]string{"approve": "approved", "deny": "denied"}[p.Decision]
-		note := i.State + " by " + t.actor(p.By)
+		i.Decided = i.State + " by " + t.actor(p.By)
 		if len(p.Input) > 0 {
-			note += " with an edited input"
+			i.Decided += " with an edited input"
 		}
+
+		note := i.Decided
 		if p.Reason != "" {
 			note += ": " + p.Reason
 		}
@@ -285,7 +292,9 @@ func (t *timeline) tool(e *client.Event, p *journalPayload) []*item {
 		}
 		if p.By != "" && p.By != i.Child {
 			i.Notes = append(i.Notes, "result provided by "+t.actor(p.By))
+			i.Decided = cmp.Or(i.Decided, "answered by "+t.actor(p.By))
 		}
+		i.Decided = cmp.Or(i.Decided, "no longer waits: "+p.Status)
 	}
 	return []*item{i}
 }
@@ -326,6 +335,7 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 	case "run created":
 		i.Title = "Created"
 	case "run started":
+		t.started = true
 		i.Title = "Started on " + p.StackID
 		if p.Attempt > 1 {
 			i.Title = "Resumed on " + p.StackID
@@ -365,7 +375,8 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 		i.Notes = append(i.Notes, "by "+t.actor(p.By))
 	case "run completed", "run failed", "run canceled":
 		i.Kind, i.State, i.Title, i.At = "end", p.Status, "Ended", ""
-		if t.at != "" {
+		accepted := t.started || p.Status == "completed"
+		if t.at != "" && accepted {
 			i.Title = "Finished; result received from " + t.at
 		}
 		if p.By != "" {
@@ -385,6 +396,8 @@ func (t *timeline) begin(id string, i *item) {
 		t.open = make(map[string]*item)
 	}
 	t.open[id] = i
+	t.started = true
+	i.CallID = id
 	t.append(i)
 }
 

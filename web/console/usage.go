@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,13 +15,16 @@ import (
 
 // usageView is the view of usage.html.
 type usageView struct {
-	Period  period
-	Spans   []choice
-	Budgets []budgetBar
-	Charts  []chart
-	Days    []usageRow
-	Total   usageRow
-	Groups  []usageGroup
+	Period period
+	// TenantID is whose usage is shown, and Tenants are the choices of a platform administrator.
+	TenantID string
+	Tenants  []client.Tenant
+	Spans    []choice
+	Budgets  []budgetBar
+	Charts   []chart
+	Days     []usageRow
+	Total    usageRow
+	Groups   []usageGroup
 	// Organizations has no rows unless runs have crossed to or from another organisation.
 	Organizations usageGroup
 	// Elsewhere is set if there are other organisations, which pay for the runs that they don't charge for.
@@ -81,8 +85,12 @@ func (q *request) showUsage() error {
 		return err
 	}
 	v := usageView{Period: p, Spans: p.choices(now)}
+	v.TenantID, v.Tenants = q.chosenTenant("tenant")
 	for _, g := range []struct{ by, name string }{{"window", ""}, {"model", "Models"}, {"agent", "Agents"}, {"principal", "Principals"}} {
-		u, err := q.api.Usage(q.r.Context(), client.UsageQuery{From: p.from, To: p.to, GroupBy: []string{g.by}})
+		u, err := q.api.Usage(q.r.Context(), client.UsageQuery{TenantID: p.Tenant, From: p.from, To: p.to, GroupBy: []string{g.by}})
+		if fault.Is(err, fault.NotFound) && p.Tenant != "" {
+			return fault.Invalid("tenant", "There is no tenant %.130q.", p.Tenant)
+		}
 		if err != nil {
 			return err
 		}
@@ -165,7 +173,7 @@ func (v *usageView) add(u *client.Usage, rows []usageRow, from time.Time, days i
 	}
 	tokens.Most, cost.Most = count(mostTokens), roundedDollars(mostCost)
 	topTokens := tokens.limit(float64(mostTokens), perDay.tokens, count(int64(perDay.tokens)))
-	topCost := cost.limit(mostCost, perDay.cost, roundedDollars(perDay.cost))
+	topCost := cost.limit(mostCost, perDay.cost, dollars(perDay.cost))
 	for i, day := range v.Days {
 		tokens.add(i, float64(day.Tokens), topTokens, day.Name+": "+ui.Plural(day.Tokens, "token"))
 		cost.add(i, day.Cost, topCost, day.Name+": "+roundedDollars(day.Cost))
@@ -203,6 +211,9 @@ func (b budgetBar) Amounts() (out struct{ Used, Limit, Reserved string }) {
 		write = roundedDollars
 	}
 	out.Used, out.Limit = write(b.Spent), write(b.Limit)
+	if b.Unit == "usd" {
+		out.Limit = dollars(b.Limit)
+	}
 	if b.Reserved > 0 {
 		out.Reserved = write(b.Reserved)
 	}
@@ -211,7 +222,7 @@ func (b budgetBar) Amounts() (out struct{ Used, Limit, Reserved string }) {
 
 // usageByOrganization returns what partners have used here, and what the tenant has bought from them.
 func (q *request) usageByOrganization(p period) (usageGroup, error) {
-	u, err := q.api.Usage(q.r.Context(), client.UsageQuery{From: p.from, To: p.to, GroupBy: []string{"organization"}})
+	u, err := q.api.Usage(q.r.Context(), client.UsageQuery{TenantID: p.Tenant, From: p.from, To: p.to, GroupBy: []string{"organization"}})
 	if err != nil {
 		return usageGroup{}, err
 	}
@@ -242,7 +253,7 @@ func (q *request) saveUsage() error {
 		return err
 	}
 	text, err := q.api.UsageCSV(q.r.Context(), client.UsageQuery{
-		From: p.from, To: p.to, GroupBy: []string{"window", "organization", "agent", "model"},
+		TenantID: p.Tenant, From: p.from, To: p.to, GroupBy: []string{"window", "organization", "agent", "model"},
 	})
 	if err != nil {
 		return err
@@ -263,18 +274,21 @@ type period struct {
 	days     int
 	// Query is the part of the address that selects it, and Month the calendar month in which it ends.
 	Query, Month string
+	// Tenant is the tenant that the address names, or "".
+	Tenant string
 }
 
 // period returns the period that the address selects: a month, or the last 7, 30 or 90 days.
 func (q *request) period(now time.Time) (period, error) {
 	today := now.Truncate(24 * time.Hour)
+	tenant := strings.TrimSpace(q.query("tenant"))
 	if month := q.query("month"); month != "" {
 		from, err := time.Parse(monthLayout, month)
 		if err != nil || from.After(now) || from.Unix() < 0 {
 			return period{}, fault.Invalid("month", "The month must have the form %s and must not be in the future.",
 				now.Format(monthLayout))
 		}
-		p := period{from: from, to: from.AddDate(0, 1, 0).Add(-time.Second), Query: "month=" + month, Month: month}
+		p := period{from: from, to: from.AddDate(0, 1, 0).Add(-time.Second), Query: "month=" + month, Month: month, Tenant: tenant}
 		if p.to.After(now) {
 			p.to = now
 		}
@@ -287,6 +301,7 @@ func (q *request) period(now time.Time) (period, error) {
 	}
 	return period{
 		from: today.AddDate(0, 0, 1-days), to: now, days: days, Query: "days=" + strconv.Itoa(days), Month: now.Format(monthLayout),
+		Tenant: tenant,
 	}, nil
 }
 
@@ -306,10 +321,21 @@ func (p period) choices(now time.Time) []choice {
 		{Name: "90 days", Value: "days=90"},
 	}
 	for i := range list {
-		list[i].Path, list[i].Chosen = Root+"usage?"+list[i].Value, list[i].Value == p.Query
+		list[i].Path, list[i].Chosen = p.address("usage", list[i].Value), list[i].Value == p.Query
 	}
 	return list
 }
 
 // CSVPath returns the address of the period's usage as CSV.
-func (p period) CSVPath() string { return Root + "usage.csv?" + p.Query }
+func (p period) CSVPath() string { return p.address("usage.csv", p.Query) }
+
+// address returns that of a page for the period's tenant.
+func (p period) address(page, query string) string {
+	if p.Tenant != "" {
+		query += "&tenant=" + url.QueryEscape(p.Tenant)
+	}
+	return Root + page + "?" + query
+}
+
+// IsMonth reports whether the period is a calendar month.
+func (p period) IsMonth() bool { return p.Query == "month="+p.Month }

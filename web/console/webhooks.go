@@ -26,9 +26,12 @@ var webhooks = &objects{
 		if w.PausedBecause != "" {
 			l.Gist = "Paused: " + w.PausedBecause
 		}
+		if w.DroppedEvents > 0 {
+			l.Faults = append(l.Faults, ui.Plural(w.DroppedEvents, "event")+" dropped")
+		}
 		return l, true
 	},
-	beside: besideWebhook, fields: objectform.Webhook,
+	beside: besideWebhook, annotate: markFailingWebhooks, fields: objectform.Webhook,
 	acts: map[string]action{"redeliver": func(q *request, webhookID string) (string, error) {
 		_, err := q.api.Redeliver(q.r.Context(), webhookID, q.form("delivery"))
 		return ui.Path("webhooks", webhookID), err
@@ -51,6 +54,29 @@ func (d delivery) Last() *client.DeliveryAttempt {
 		return nil
 	}
 	return &d.Attempts[len(d.Attempts)-1]
+}
+
+// Failing reports whether the newest attempt has failed.
+func (d delivery) Failing() bool {
+	return d.Status != "delivered" && d.Last() != nil && d.Last().StatusCode/100 != 2
+}
+
+// markFailingWebhooks marks the webhooks of which a recent delivery has failed, and hasn't succeeded since.
+func markFailingWebhooks(q *request, v *objectsView) {
+	const recent = 100
+
+	for i := range v.Lines {
+		failing := 0
+		for _, d := range ui.Items(q.api.Deliveries(v.Lines[i].ID).Page(q.ui().Probe(), "", recent)) {
+			if (delivery{d}).Failing() {
+				failing++
+			}
+		}
+
+		if failing > 0 {
+			v.Lines[i].Faults = append(v.Lines[i].Faults, ui.Plural(failing, "delivery")+" failing")
+		}
+	}
 }
 
 // Took is how long the newest attempt has taken.

@@ -28,3 +28,14 @@ func TestRun_WithheldNames(t *testing.T) {
 		t.Errorf("got %q, want no placeholders", got)
 	}
 }
+
+// No result was received from a peer that never accepted the run.
+func TestRun_NeverAccepted(t *testing.T) {
+	api := newAPI()
+	api.add("tnt_red", "run_1", nil, `run.forwarded {"organization":"globex","stack_id":"stk_2"}`, `run.failed {"status":"failed"}`)
+	b, base := signedIn(t, api)
+
+	if page := b.page(base + "/runs/run_1"); strings.Contains(page, "received from") || !strings.Contains(page, "Ended") {
+		t.Errorf("got %s, want the run ended without a result from globex", page)
+	}
+}

@@ -53,7 +53,7 @@ func (v *workbenchView) Hosted() bool { return len(v.Agent().HostedBy) > 0 }
 // Address is where the page's forms are sent.
 func (v *workbenchView) Address() string {
 	if v.New {
-		return ui.Path(v.Page, "new")
+		return ui.NewPath(v.Page)
 	}
 	return ui.Path(v.Page, v.ID)
 }
@@ -216,9 +216,11 @@ func problemText(err error) string {
 	if f == nil {
 		return ""
 	}
+	message := form.WithoutPaths(f.Message)
 	field, _ := f.Details["field"].(string)
-	if field = strings.TrimPrefix(strings.TrimPrefix(field, "replay."), "agent."); strings.Contains(f.Message, field) {
-		return f.Message
+	field = strings.TrimPrefix(strings.TrimPrefix(field, "replay."), "agent.")
+	if strings.Contains(message, field) {
+		return message
 	}
-	return field + ": " + f.Message
+	return field + ": " + message
 }

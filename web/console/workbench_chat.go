@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"crypto/rand"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -91,6 +92,10 @@ func (q *request) readChat(c *chatView) {
 	c.Message, c.Ask, c.MayAsk = q.form("message"), q.form("ask") != "", q.rights().May("calls:approve")
 	if !fresh {
 		c.Problem = cmp.Or(c.Problem, problemText(q.readTurns(c)))
+	}
+
+	if n := len(c.Turns); n > 0 && q.r.Method == http.MethodGet { // a chat that is opened again still asks
+		c.Ask = c.Turns[n-1].Tooling != nil && c.Turns[n-1].Tooling.ApproveAll
 	}
 }
 

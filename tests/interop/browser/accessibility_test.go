@@ -56,6 +56,6 @@ func (b *tab) tabThrough(name string) {
 
 // freeze keeps the page from replacing its live parts, until the result is called.
 func (b *tab) freeze() (thaw func()) {
-	eval[bool](b, `(window.frozen = [...document.querySelectorAll("[data-live][id]")].map(e => (e.replaceWith = () => {}, e))) && true`)
-	return func() { eval[bool](b, `frozen.every(e => delete e.replaceWith)`) }
+	eval[bool](b, `(window.frozen = [...document.querySelectorAll("[data-live][id]")].filter(e => delete e.dataset.live)) && true`)
+	return func() { eval[bool](b, `frozen.every(e => e.toggleAttribute("data-live", true))`) }
 }

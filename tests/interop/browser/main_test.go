@@ -39,6 +39,7 @@ type tab struct {
 	requests []string // URLs
 	errors   []string
 	expected []string // parts of errors that a test provokes
+	posted   int      // requests with the method POST
 	withheld int      // strict cookies that the browser left out of requests
 }
 
@@ -62,6 +63,9 @@ func (b *tab) record(event any) {
 	switch e := event.(type) {
 	case *network.EventRequestWillBeSent:
 		b.requests = append(b.requests, e.Request.URL)
+		if e.Request.Method == "POST" {
+			b.posted++
+		}
 	case *network.EventRequestWillBeSentExtraInfo:
 		for _, cookie := range e.AssociatedCookies {
 			if slices.Contains(cookie.BlockedReasons, network.CookieBlockedReasonSchemefulSameSiteStrict) {
@@ -131,6 +135,13 @@ func (b *tab) await(expression string) {
 	}) {
 		b.t.Fatalf("%s is not true within %v: %v; the page reports %q", expression, soon, last, b.reported())
 	}
+}
+
+// posts returns the number of forms that the page has sent.
+func (b *tab) posts() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.posted
 }
 
 func (b *tab) reported() []string {

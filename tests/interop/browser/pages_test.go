@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/tests/fake/issuer"
 	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/fake/vendors"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -27,7 +28,8 @@ var operatorPages = []string{
 
 // TestConsole_EveryPage opens each page that the console serves, with data. The page must have a
 // heading, fit the screen, and cause no error in the browser. A new page with a wildcard in its address
-// needs an example.
+// needs an example. If the page refreshes itself, that must disturb no control. Each of its forms must be sent
+// once by a double click, and keep its input when it is refused; the short form tries those of five pages.
 func TestConsole_EveryPage(t *testing.T) {
 	d, tenant, waits := desk(t)
 	tenant.Root = d.Admin(t)
@@ -35,26 +37,58 @@ func TestConsole_EveryPage(t *testing.T) {
 
 	member := signedIn(t, tenant)
 	operator := signedIn(t, &harness.Tenant{Client: tenant.Root})
-	for _, pattern := range readableAddresses(t) {
-		if slices.Contains(notPages, pattern) || pattern == "/sign-in" { // signedIn has opened that one
-			continue
-		}
 
-		path := examples.Replace(pattern)
-		if strings.Contains(path, "{") {
-			t.Errorf("the page %s needs an example in pageExamples", pattern)
-			continue
-		}
+	// eachPage calls check with each page's address, and a reader who may open the page.
+	eachPage := func(t *testing.T, check func(reader *console, path string)) {
+		for _, pattern := range readableAddresses(t) {
+			if slices.Contains(notPages, pattern) || pattern == "/sign-in" { // signedIn has opened that one
+				continue
+			}
 
-		reader := member
-		if slices.ContainsFunc(operatorPages, func(prefix string) bool { return strings.HasPrefix(pattern, prefix) }) {
-			reader = operator
+			path := examples.Replace(pattern)
+			if strings.Contains(path, "{") {
+				t.Errorf("the page %s needs an example in pageExamples", pattern)
+				continue
+			}
+
+			reader := member
+			if slices.ContainsFunc(operatorPages, func(prefix string) bool { return strings.HasPrefix(pattern, prefix) }) {
+				reader = operator
+			}
+			check(reader, path)
 		}
-		reader.wantPage(path)
 	}
 
+	member.hurry()
+	operator.hurry()
+	tenant.Create(t, "/wait 10m", members(t, `{"conversation":{"id":"order-4711"}}`)) // so that its page refreshes
+
+	var live []string
+	eachPage(t, func(reader *console, path string) {
+		reader.wantPage(path)
+		if reader.checkRefresh(path, func() { tenant.Complete(t, "/say News.", nil) }) {
+			live = append(live, path)
+		}
+	})
+	t.Logf("%d pages refresh themselves: %q", len(live), live)
+	if !slices.Contains(live, "/calls") {
+		t.Errorf("got the live pages %q, want /calls among them", live)
+	}
 	member.check(member.base)
 	operator.check(operator.base)
+
+	tried := make(map[string]bool)
+	sample := []string{"/calls", "/runs/new", "/tenants", "/usage", "/webhooks/whk_shop"}
+	eachPage(t, func(reader *console, path string) {
+		if form.Long() || slices.Contains(sample, path) {
+			reader.checkForms(path, tried)
+		}
+	})
+
+	t.Logf("%d forms", len(tried))
+	if want := form.Pick(len(sample), 60); len(tried) < want {
+		t.Errorf("got %d forms, want at least %d", len(tried), want)
+	}
 }
 
 // readableAddresses returns the patterns of the console's GET routes. A test of the console keeps

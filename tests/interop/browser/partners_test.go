@@ -148,8 +148,8 @@ func (p *partners) approvals(t *testing.T, c *console) {
 	c.has(globex+" .requester", "globex", "usr_bob@", "workshop-7")
 	c.has(initech+" .requester", "initech", "usr_ida@", "depot-2")
 	c.click(globex + " button[value=approve]")
-	c.shows("was approved")
-	c.lacks("#calls", "globex")
+	c.shows("approved by usr_ann")
+	c.awaitCount("#calls .is-waiting", 1)
 }
 
 // waitingChild approves the call of a child on the page of its parent.
@@ -162,9 +162,8 @@ func (p *partners) waitingChild(t *testing.T, c *console) {
 	c.has("#head .badge", "waiting")
 	c.has("#children .badge", "waiting")
 	c.has("#waits", "tool.echo", "45", "agt_refund", "acme", "usr_ann")
-	eval[bool](c.tab, `window.stayed = true`)
 	c.click("#waits button[value=approve]")
-	c.await(`window.stayed === undefined`)
+	c.shows("approved by usr_ann")
 	c.await(`document.querySelector("#head .badge")?.dataset.status === "completed"`)
 }
 
@@ -174,7 +173,7 @@ func (p *partners) usage(t *testing.T, c *console) {
 	c.click(`.tabs a[href*="month="]`)
 	c.await(`location.search.startsWith("?month=")`)
 	c.has("#organizations", "Runs of globex, executed on this cluster", "Our runs, bought from globex", "$0.25")
-	eval[bool](c.tab, `fetch(document.querySelector("a[download]").href).then(a => a.text()).then(csv => window.csv = csv) !== null`)
+	eval[bool](c.tab, `fetch(document.querySelector("[formaction]").formAction + location.search).then(a => a.text()).then(csv => window.csv = csv) !== null`)
 	c.await(`window.csv !== undefined`)
 	if csv := eval[string](c.tab, `window.csv`); !strings.Contains(csv, "organization") || !strings.Contains(csv, "peer/globex") {
 		t.Errorf("the CSV is\n%s", csv)

@@ -38,6 +38,7 @@ func TestConsole_WhoDidIt(t *testing.T) {
 	c.open("keys")
 	c.fill("#new-key [name=principal]", "usr_temp")
 	c.fill("#new-key [name=last_day]", lastDay.Format(time.DateOnly))
+	c.fill("#new-key [name=role]", "tenant_user")
 	c.click("#new-key button")
 	c.shows("shown only once")
 	expiry := c.Want(t, 200, "GET", "/v1/admin/tenants/"+c.ID+"/keys?principal_id=usr_temp", nil).Str("keys.0.expires_at")

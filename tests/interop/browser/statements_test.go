@@ -23,7 +23,7 @@ func (p *partners) statements(t *testing.T, c *console) {
 		"tnt_repairs acting as tnt_claims", "$0.05")
 	csv := eval[string](c.tab, `(() => {
 		const request = new XMLHttpRequest();
-		request.open("GET", document.querySelector("a[download]").href, false);
+		request.open("GET", document.querySelector("[formaction]").formAction, false);
 		request.send();
 		return request.responseText;
 	})()`)

@@ -118,9 +118,8 @@ func TestWorkbench(t *testing.T) {
 				t.Errorf("the draft was saved, or could be lost without a warning: %s", got)
 			}
 
-			eval[bool](c.tab, `window.stayed = true`)
 			c.keys("button[value=save]", kb.Enter)
-			c.await(`window.stayed === undefined`)
+			c.shows("Saved.")
 			c.awaitCount(completedTurns, 2)
 			if got := stored(); got != "2 [tool.kv.put] 600000 tier:balanced Help with orders.\nRecord each refund." {
 				t.Errorf("saved %s", got)

@@ -30,42 +30,42 @@
     return settle(t.content);
   }
 
-  // busy reports whether the reader is writing in an element, or has.
-  const busy = e => e.contains(document.activeElement) && document.activeElement.matches("input, textarea, select") ||
-    [...e.querySelectorAll("textarea, input:not([type=hidden])")].some(f => f.value !== f.defaultValue);
+  const {fields, hasEdits, steady, replace, retire} = updates;
 
-  // held has the newest version of the parts that were left alone because the reader was writing in them.
-  const held = document.createDocumentFragment();
-
-  // renew replaces the parts of the page that have changed, by their ids. What the reader has unfolded stays so.
+  // renew updates the live parts of the page, by their ids.
   function renew(root) {
-    for (const e of root.querySelectorAll("[data-live][id]")) {
-      const old = document.getElementById(e.id);
-      held.getElementById(e.id)?.remove();
-      if (!old || old.innerHTML === e.innerHTML) continue;
-      if (busy(old)) held.append(e);
-      else replace(old, e);
-    }
+    steady(() => {
+      for (const e of root.querySelectorAll("[data-live][id]")) {
+        const old = document.getElementById(e.id);
+        if (old?.matches("[data-live]")) replace(old, e);
+      }
+    });
   }
 
-  // replace puts a new element in place of an old one. What the reader has unfolded stays so, and the focus stays where it is.
-  function replace(old, e) {
-    const places = "a, button, summary, input, textarea, select";
-    const at = [...old.querySelectorAll(places)].indexOf(document.activeElement);
-    for (const d of old.querySelectorAll("details[open][id]")) {
-      const same = e.querySelector("#" + CSS.escape(d.id));
-      if (same) same.open = true;
-    }
-    old.replaceWith(e);
-    if (at >= 0) (e.querySelectorAll(places)[at] ?? e.closest("[tabindex]"))?.focus({preventScroll: true});
-  }
-
-  // load fetches this page again. If the session has ended, the node answers with the form to sign in instead.
+  // load fetches this page again, and reports whether it could. If the session has ended, the node answers
+  // with the form to sign in instead.
   async function load() {
-    const answer = await fetch(location.href, {headers: {Accept: "text/html"}});
-    if (answer.redirected) return location.assign(answer.url);
-    if (answer.ok) renew(parse(await answer.text()));
+    const body = document.body, answer = await fetch(location.href, {headers: {Accept: "text/html"}});
+    if (answer.redirected) location.assign(answer.url);
+    const page = parse(await answer.text());
+    if (answer.ok && body === document.body) renew(page);
+    return answer.ok;
   }
+
+  // A call that no longer waits says what became of it, as soon as its run's timeline does.
+  document.addEventListener("retire", async ({target: card}) => {
+    if (!card.dataset.outcomeAt) return;
+    const status = card.querySelector("[data-outcome]");
+    status.parentElement.style.minHeight = status.parentElement.getBoundingClientRect().height + "px";
+    status.textContent = "no longer waits";
+
+    for (let pause = 250; pause < 20_000 && card.dataset.gone; pause *= 2) {
+      const page = await fetch(card.dataset.outcomeAt).then(answer => answer.text()).then(parse, () => null);
+      const outcome = page?.querySelector(`[data-call="${CSS.escape(card.id)}"]`)?.dataset.decided;
+      if (outcome && card.dataset.gone) return steady(() => { status.textContent = outcome; });
+      await new Promise(resolve => setTimeout(resolve, pause));
+    }
+  });
 
   let nextRefresh;
   function refresh() {
@@ -73,7 +73,10 @@
     const e = document.querySelector("[data-refresh]");
     if (!e) return;
     nextRefresh = setTimeout(async () => {
-      if (!document.hidden) await load().catch(() => {}); // the node may be away for a moment
+      if (!document.hidden) {
+        const current = await load().catch(() => false);
+        document.getElementById("outdated").hidden = current;
+      }
       refresh();
     }, 1000 * e.dataset.refresh);
   }
@@ -139,10 +142,10 @@
         if (e.lastEventId) address.searchParams.set("after", e.lastEventId);
         act(e.data);
       });
-      on("items", data => put(parse(data)));
+      on("items", data => steady(() => put(parse(data))));
       on("parts", data => { renew(parse(data)); count(); });
-      on("cut", () => { list.replaceChildren(); cut = true; }); // more has happened than a page shows
-      on("text", data => write(JSON.parse(data)));
+      on("cut", () => { steady(() => list.replaceChildren()); cut = true; }); // more has happened than a page shows
+      on("text", data => steady(() => write(JSON.parse(data))));
       on("end", () => {
         list.stop();
         const replacement = document.querySelector("#replacement a"); // the work goes on there
@@ -185,27 +188,28 @@
   // poll replaces unfinished parts, one at a time, by the element with the same id at their address.
   async function poll() {
     const old = document.hidden ? null : document.querySelector("[data-poll]");
+    const address = old?.dataset.poll;
     let e;
     try {
-      const answer = old && await fetch(old.dataset.poll, {headers: {Accept: "text/html"}});
+      const answer = old && await fetch(address, {headers: {Accept: "text/html"}});
       const page = answer && parse(await answer.text());
       e = page?.getElementById(old.id);
-      if (e) replace(old, e);
-      else if (answer && old.id === "runs") return location.assign(old.dataset.poll); // shows why a search has stopped
-      else if (answer?.status === 404) old.remove(); // retention has deleted the run
+      if (e) steady(() => replace(old, e));
+      else if (answer && old.id === "runs") return location.assign(address); // shows why a search has stopped
+      else if (answer?.status === 404) steady(() => old.remove()); // retention has deleted the run
     } catch {} // the node may be away for a moment
-    setTimeout(poll, e && e.dataset.poll !== old.dataset.poll ? 0 : 700);
+    setTimeout(poll, e && e.dataset.poll !== address ? 0 : 700);
   }
 
   // post sends a form without leaving the page, and passes the answer to use, which says whether it was
   // of use. Otherwise the reason appears in part, and everything that was typed stays.
-  async function post(form, button, part, use, address = form.getAttribute("action")) {
+  async function post(form, button, part, use) {
     if (part.ariaBusy === "true") return;
     part.ariaBusy = "true";
     let problem = "";
     try {
       const data = new FormData(form, button), body = form.enctype === "multipart/form-data" ? data : new URLSearchParams(data);
-      const answer = await fetch(address, {method: "POST", body, headers: {Accept: "text/html"}});
+      const answer = await fetch(form.getAttribute("action"), {method: "POST", body, headers: {Accept: "text/html"}});
       const page = settle(new DOMParser().parseFromString(await answer.text(), "text/html"));
       const token = page.querySelector("[name=token]")?.value;
       if (page.querySelector(".sign-in")) {
@@ -220,7 +224,8 @@
       problem = "The node didn’t answer. Try again.";
     }
     part.ariaBusy = null;
-    part.querySelector("[data-problem]").textContent = problem;
+    if (problem && !part.querySelector("[data-problem]")) part.insertAdjacentHTML("beforeend", '<p class="wrong" role="alert" data-problem></p>');
+    part.querySelector("[data-problem]")?.replaceChildren(...problem ? [problem] : []);
   }
 
   const principal = page => page.querySelector(".who")?.textContent;
@@ -235,6 +240,7 @@
       old.querySelectorAll("[data-follow]").forEach(list => list.stop?.());
       old.replaceWith(e);
       e.querySelectorAll("[data-follow]").forEach(follow);
+      for (const secret of form.querySelectorAll("[data-clears]")) secret.value = "";
       const next = e.querySelector("[data-enter]");
       if (next && field.value !== sentText) next.value += field.value.replace(sentText, ""); // typed meanwhile
       if (focused) next?.focus();
@@ -243,52 +249,69 @@
     });
   }
 
-  // sendInPlace sends a form, and shows the answer in place of the page. If that has the form again, the
-  // chosen files and typed secrets move into it, because the node never sends those back.
+  const visibleFields = form => [...form.elements].filter(e => e.matches(fields));
+
+  // counterpart returns the form of another page that has the same purpose.
+  function counterpart(form, page) {
+    const purpose = f => f.getAttribute("action") + " " + visibleFields(f)[0]?.name;
+    return [...page.forms].find(f => purpose(f) === purpose(form));
+  }
+
+  // sendInPlace sends a form, and shows the answer in place of the page. A refusal that comes on another page
+  // is shown in the form instead. Chosen files and typed secrets move into the answer, because the node
+  // never sends those back, and so do the other forms that have edits.
   function sendInPlace(form, button) {
     post(form, button, form, (page, answer) => {
-      const again = page.querySelector("[data-edits=unsaved]"), address = page.body.dataset.address;
-      if (!page.getElementById("main") || !answer.ok && !again && !address) return false;
+      if (answer.redirected) {
+        sent = form;
+        location.assign(answer.url);
+        return true;
+      }
+
+      const address = page.body.dataset.address, again = page.querySelector("[data-edits=unsaved]");
+      const samePage = new URL(address ?? answer.url, location.href).pathname === location.pathname;
+      const returned = samePage && counterpart(form, page) || again;
+      if (!page.getElementById("main") || !answer.ok && !returned) return false;
+
+      for (const other of [...document.forms].filter(f => f !== form && f.matches("[method=post]") && edited(f))) {
+        counterpart(other, page)?.replaceWith(other);
+      }
+      document.querySelectorAll("[data-follow]").forEach(list => list.stop?.());
       document.body.replaceWith(document.adoptNode(page.body));
       for (const e of again?.querySelectorAll("[data-keep]") ?? []) {
         const old = form.elements[e.name];
         if (old?.files) e.files = old.files;
         else if (old) e.value = old.value;
       }
+
       document.title = page.title;
-      if (address && !again) history.replaceState(null, "", address);
       scrollTo(0, 0);
-      revealCurrent();
+      begin();
       const wrong = document.querySelector("[aria-invalid=true]");
       (wrong ?? document.getElementById("main")).focus({preventScroll: !wrong});
-      refresh();
       return true;
     });
   }
 
-  // checkSession sends an editor's form only if the node would take it. Its refusal would replace the edits.
-  let checked = false;
-  function checkSession(form, button) {
-    post(form, button, form, (_, answer) => {
-      checked = answer.ok;
-      if (checked) form.requestSubmit(button);
-      checked = false;
-      return answer.ok;
-    }, "/console/session");
+  // sendInBackground sends a form whose effect the page's live parts show.
+  function sendInBackground(form, button, part) {
+    post(form, button, part, (_, answer) => {
+      if (!answer.ok) return false;
+      steady(() => retire(form.closest("[data-outcome-at]") ?? form));
+      if (document.querySelector("[data-refresh]")) load().catch(() => {}); // the next refresh tries again
+      return true;
+    });
   }
 
   // Whoever leaves an editor with changes is asked first. A form that was refused has nothing but changes.
-  function changed(e) {
-    if (e.type === "checkbox") return e.checked !== e.defaultChecked;
-    if (e.options) return e.selectedIndex !== Math.max(0, [...e.options].findIndex(o => o.defaultSelected));
-    return e.value !== e.defaultValue.replace(/\r\n?/g, "\n");
-  }
-  const edited = f => f.dataset.edits === "unsaved" || [...f.querySelectorAll("textarea, select, input:not([type=hidden])")].some(changed);
+  const edited = f => f.dataset.edits === "unsaved" || hasEdits(f);
   let sent = null; // the form that is leaving the page with its edits
   addEventListener("beforeunload", e => {
-    if ([...document.querySelectorAll("[data-edits]")].some(f => f !== sent && edited(f))) e.preventDefault();
+    if (![...document.querySelectorAll("[data-edits]")].some(f => f !== sent && edited(f))) return;
+    e.preventDefault();
     sent = null;
   });
+  window.navigation?.addEventListener("navigateerror", () => { sent = null; }); // the reader has stopped it
   document.addEventListener("input", () => {
     for (const e of document.querySelectorAll("[data-unsaved]")) e.hidden = !edited(document.querySelector("[data-edits]"));
   });
@@ -330,32 +353,28 @@
   });
 
   document.addEventListener("submit", e => {
-    const ask = e.submitter?.dataset.confirm ?? e.target.dataset.confirm;
-    if (ask && !checked && !confirm(ask)) return e.preventDefault();
-    if (e.submitter?.dataset.swap) {
+    const form = e.target, button = e.submitter;
+    if (form === sent || (button ?? form).closest("[data-gone]")) return e.preventDefault();
+
+    const ask = button?.dataset.confirm ?? form.dataset.confirm;
+    if (ask && !confirm(ask)) return e.preventDefault();
+
+    if (button?.dataset.swap) {
       e.preventDefault();
-      return swap(e.target, e.submitter);
+      return swap(form, button);
     }
-    if (e.target.matches("[data-in-place]")) {
+    const background = form.closest("[data-background]");
+    if (background) {
       e.preventDefault();
-      return sendInPlace(e.target, e.submitter);
+      return sendInBackground(form, button, background === form ? form : background.parentElement);
     }
-    const background = e.target.closest("[data-background]");
-    if (background) { // the run's stream shows the effect
+    const posts = form.getAttribute("method") === "post";
+    if (posts && visibleFields(form).length && !form.closest(".sign-in")) { // no refusal can then lose the input
       e.preventDefault();
-      return post(e.target, e.submitter, background.parentElement, (_, answer) => {
-        if (!answer.ok) return false;
-        e.target.remove();
-        background.focus();
-        renew(held);
-        return true;
-      });
+      return sendInPlace(form, button);
     }
-    if (e.target.matches("[data-edits]") && e.target.querySelector("[data-problem]") && !checked) {
-      e.preventDefault();
-      return checkSession(e.target, e.submitter);
-    }
-    sent = e.target;
+
+    if (posts) sent = form;
     if (e.target.matches("[data-sparse]")) { // keeps empty fields out of the address
       for (const f of e.target.elements) f.disabled = f.name !== "" && f.value === "";
       setTimeout(() => { for (const f of e.target.elements) f.disabled = false; });
@@ -369,17 +388,22 @@
   }
   addEventListener("resize", revealCurrent);
 
+  // begin starts what a new body needs.
+  function begin() {
+    if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // a form's answer
+    revealCurrent();
+    refresh();
+    count();
+    document.querySelectorAll("[data-follow]").forEach(follow);
+  }
+
   // This script runs before the body is parsed. If it were deferred, a loading page could be used
   // without the confirmations and warnings above.
   document.addEventListener("DOMContentLoaded", () => {
-    if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // a form's answer
-    revealCurrent();
     settle(document);
-    refresh();
+    begin();
     poll();
-    count();
     setInterval(count, 1000);
-    document.querySelectorAll("[data-follow]").forEach(follow);
   });
   addEventListener("pageshow", e => e.persisted && location.reload()); // a page from the browser's memory may be of a session that has ended
 })();

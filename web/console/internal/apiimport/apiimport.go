@@ -52,7 +52,7 @@ func serve(q *ui.Request, converters *ui.Converters) error {
 		return err
 	}
 	p := &ui.FormPage{
-		Title: "Import a REST API", Button: "Continue", Parent: "New tool", ParentPath: ui.Path("tools", "new"),
+		Title: "Import a REST API", Button: "Continue", Parent: "New tool", ParentPath: ui.NewPath("tools"),
 		Intro: "The operations that you choose become tools for your agents.",
 		Fields: form.Fields{{
 			Name: "file", Label: "OpenAPI file", Kind: form.File, Required: true,
@@ -139,7 +139,7 @@ func save(q *ui.Request, doc *openapi.Document, s settings) error {
 	if !id.ValidTool(toolID) {
 		return fault.Invalid("tool_id", "The ID must have only letters, digits, '.', '_' and '-'.")
 	}
-	if _, err := q.API.GetTool(q.Context(), toolID); err == nil {
+	if _, err := q.API.GetTool(q.Probe(), toolID); err == nil {
 		return fault.New(fault.Conflict, "The ID must be new; %s already exists.", toolID).With("field", "tool_id")
 	}
 

@@ -126,7 +126,7 @@ func connect(q *ui.Request) error {
 		if s.Name = cmp.Or(s.Name, s.Backend.Kind); !id.Valid(s.Name) {
 			return fault.Invalid("name", "The name must have only letters, digits, '.', '_' and '-'.")
 		}
-		if _, err := q.API.GetBackend(q.Context(), s.Name); err == nil {
+		if _, err := q.API.GetBackend(q.Probe(), s.Name); err == nil {
 			return fault.New(fault.Conflict, "The name must be new; %s is already connected.", s.Name).With("field", "name")
 		}
 		s.Backend.Exclusive = &s.Exclusive

@@ -40,7 +40,7 @@ func Read(q *ui.Request, cluster *client.ClusterActivity, paired bool) []Step {
 		Title: "Connect a model",
 		Text:  "Enter a model provider’s API key, or the URL of your own model server." + needs,
 		Done:  hasModel(q, cluster),
-		Links: []Link{{"Connect a model", ui.Path("backends", "new"), handOver}},
+		Links: []Link{{"Connect a model", ui.NewPath("backends"), handOver}},
 	}
 	if !q.AdminAPI {
 		model.Text += " The form is on " + ui.AdminDirections(q.AdminURL)
@@ -51,7 +51,7 @@ func Read(q *ui.Request, cluster *client.ClusterActivity, paired bool) []Step {
 	}
 	agent := Step{
 		Title: "Create an agent", Text: "Write the agent’s instructions, choose its tools, and try it in a chat.",
-		Links: []Link{{"New agent", ui.Path("agents", "new"), false}},
+		Links: []Link{{"New agent", ui.NewPath("agents"), false}},
 	}
 	if cluster != nil {
 		agent.Done = cluster.HasAgents

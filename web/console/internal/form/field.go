@@ -163,15 +163,22 @@ func (f Field) encode(values []string) (value json.RawMessage, want string) {
 	return rawjson.Quote(trimmed), want
 }
 
+// whole reports whether a number is a count. Only amounts, and values in a larger unit, have fractions.
+func (f Field) whole() bool { return f.Unit <= 1 && !strings.HasSuffix(f.Name, "_usd") }
+
 func (f Field) encodeNumber(text string) (value json.RawMessage, want string) {
 	n, err := strconv.ParseFloat(text, 64)
 	if f.Unit > 1 {
 		n = math.Round(n * f.Unit)
 	}
+	invalid := err != nil || math.IsNaN(n) || math.IsInf(n, 0)
+
 	switch {
 	case grouped.MatchString(text):
 		return rawjson.Quote(text), "unambiguous: write " + strings.Replace(text, ".", "", 1) + " or " + text + "0"
-	case err != nil || math.IsNaN(n) || math.IsInf(n, 0):
+	case f.whole() && (invalid || n != math.Trunc(n)):
+		return rawjson.Quote(text), "a whole number such as 10, without a unit or a comma"
+	case invalid:
 		return rawjson.Quote(text), "a number such as 1000 or 0.25, without a unit or a comma"
 	}
 	return rawjson.MustMarshal(n), ""

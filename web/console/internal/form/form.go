@@ -159,9 +159,8 @@ func (in Input) Has(o Option) bool { return slices.Contains(in.Values, o.Value) 
 func (fields Fields) View(definition json.RawMessage, sent url.Values, wrong, problem string) *View {
 	var compact bytes.Buffer // indented, a large definition would exceed the size of a form
 	_ = json.Compact(&compact, definition)
-	v := &View{Definition: compact.String(), Problem: problem}
-	wrong = strings.NewReplacer("[", ".", "]", "").Replace(wrong) + "."
-	_, inner, _ := strings.Cut(wrong, ".")
+	v := &View{Definition: compact.String(), Problem: Reword(problem, wrong, fields)}
+	refused := fields.named(wrong)
 	for _, f := range fields {
 		stored := Get(definition, f.Name)
 		in := Input{Field: f, Values: f.decode(stored)}
@@ -173,11 +172,8 @@ func (fields Fields) View(definition json.RawMessage, sent url.Values, wrong, pr
 		} else if sent != nil && !f.secret() && !f.ReadOnly {
 			in.Values = sent[f.Name]
 		}
-		if strings.HasPrefix(wrong, f.Name+".") || strings.HasPrefix(inner, f.Name+".") {
+		if refused != nil && refused.Name == f.Name {
 			in.Problem, v.Problem = v.Problem, ""
-			if name, rule, ok := strings.Cut(in.Problem, " must "); ok && strings.HasSuffix("."+wrong, "."+name+".") {
-				in.Problem = f.Label + " must " + rule
-			}
 		}
 		if f.Advanced {
 			hasValue := in.Value() != "" && in.Value() != f.Default

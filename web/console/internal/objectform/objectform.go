@@ -109,6 +109,7 @@ func Ruleset(definition json.RawMessage) form.Fields {
 			form.Field{
 				Name: rule + ".pattern", Label: "Pattern of text to block",
 				Placeholder: "a regular expression", Anchor: true, Half: true,
+				Hint: "Case matters, unless the pattern begins with (?i).",
 			},
 			form.Field{Name: rule + ".name", Label: "Name of the blocking rule", Placeholder: "required if you enter a pattern", Half: true})
 	}

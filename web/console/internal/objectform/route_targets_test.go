@@ -41,7 +41,6 @@ func TestSettleRoute(t *testing.T) {
 		{name: "no target left", edits: url.Values{"removed_targets": {"0", "1"}}, refusal: "at least one target"},
 		{name: "a target twice", edits: url.Values{"new_target.name": {"hooli"}}, refusal: "already has"},
 		{name: "no name", edits: url.Values{"new_target.weight": {"0"}}, refusal: "Enter the name"},
-		{name: "a fraction", edits: url.Values{"new_target.name": {"a"}, "new_target.weight": {"0.5"}}, refusal: "whole number"},
 	} {
 		fields := objectform.Route([]byte(route))
 		sent := fields.Values([]byte(route))
@@ -60,6 +59,19 @@ func TestSettleRoute(t *testing.T) {
 		refused := err != nil && strings.Contains(err.Error(), c.refusal)
 		if refused != (c.refusal != "") {
 			t.Errorf("%s: got the error %v, want %q", c.name, err, c.refusal)
+		}
+	}
+}
+
+// A weight's error must not suggest a fraction, nor be the node's error about 64-bit integers.
+func TestRoute_WeightIsWhole(t *testing.T) {
+	route := []byte(`{"targets":[{"organization":"globex"}]}`)
+	for _, name := range []string{"targets.0.weight", "new_target.weight"} {
+		for _, weight := range []string{"1.5", "abc"} {
+			_, err := objectform.Route(route).Apply(route, route, url.Values{name: {weight}})
+			if err == nil || !strings.Contains(err.Error(), "a whole number such as 10") {
+				t.Errorf("%s = %s: got %v, want a whole number to be asked for", name, weight, err)
+			}
 		}
 	}
 }

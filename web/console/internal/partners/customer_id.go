@@ -6,12 +6,14 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/nexixai/agentos/web/console/internal/ui"
 	"golang.org/x/text/unicode/norm"
 )
 
 var (
-	accents    = regexp.MustCompile(`\p{Mn}`)
-	asciiWords = regexp.MustCompile(`[a-z0-9]+`)
+	accents      = regexp.MustCompile(`\p{Mn}`)
+	otherLetters = regexp.MustCompile(`[^\PL\x00-\x7f]`)
+	asciiWords   = regexp.MustCompile(`[a-z0-9]+`)
 )
 
 // deriveCustomerID returns the tenant ID for a customer's name: "Müller & Sons" becomes tnt_muller_sons.
@@ -21,9 +23,26 @@ func deriveCustomerID(name string) string {
 
 	plain := accents.ReplaceAllString(strings.ToLower(norm.NFKD.String(name)), "")
 	slug := strings.Join(asciiWords.FindAllString(plain, -1), "_")
-	if slug == "" { // the name is written in another script
-		sum := sha256.Sum256([]byte(name))
-		return fmt.Sprintf("tnt_%x", sum[:4])
+	customerID := strings.TrimSuffix("tnt_"+slug[:min(len(slug), maxSlug)], "_")
+
+	losesLetters := slug == "" || len(slug) > maxSlug || otherLetters.MatchString(plain)
+	if losesLetters {
+		return withDigest(customerID, name)
 	}
-	return "tnt_" + strings.TrimSuffix(slug[:min(len(slug), maxSlug)], "_")
+	return customerID
+}
+
+// withDigest tells apart the IDs of names that differ only in what an ID can't contain.
+func withDigest(customerID, name string) string {
+	sum := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("%s_%x", customerID, sum[:4])
+}
+
+// freeCustomerID is deriveCustomerID, unless the reader can see that a tenant with another name has that ID.
+func freeCustomerID(q *ui.Request, name string) string {
+	customerID := deriveCustomerID(name)
+	if other := readCustomer(q, customerID); other.Status != "" && other.Name != name && other.Name != customerID {
+		return withDigest(customerID, name)
+	}
+	return customerID
 }

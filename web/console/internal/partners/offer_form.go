@@ -99,7 +99,7 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 			if d.CustomerName == "" {
 				return fault.Invalid("customer_name", "The customer name must not be empty.")
 			}
-			d.CustomerID = deriveCustomerID(d.CustomerName)
+			d.CustomerID = freeCustomerID(q, d.CustomerName)
 		}
 
 		if err := d.checkNew(q, blank.CustomerID); err != nil {
@@ -112,6 +112,10 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 // checkNew refuses what the API would take for a change: a second offer of an agent, and the id of an
 // existing customer other than the chosen one.
 func (d *draft) checkNew(q *ui.Request, chosenCustomer string) error {
+	if err := d.checkNewCustomer(q, chosenCustomer); err != nil {
+		return err
+	}
+
 	tenantID, buyers := cmp.Or(d.CustomerID, d.PartnerTenantID), []string{}
 	if d.CustomerID == "" {
 		buyers = append(buyers, d.Organization)
@@ -131,11 +135,15 @@ func (d *draft) checkNew(q *ui.Request, chosenCustomer string) error {
 				"This agent is already offered to this buyer; you must edit that offer.").With("field", "agent_id")
 		}
 	}
+	return nil
+}
+
+func (d *draft) checkNewCustomer(q *ui.Request, chosenCustomer string) error {
 	if d.CustomerID == chosenCustomer || !id.Valid(d.CustomerID) {
 		return nil
 	}
 	// Every buyer has statements, also without offers. Unlike tenants, both listeners serve them.
-	_, err := q.API.GetStatements(q.Context(), d.CustomerID, client.StatementQuery{})
+	_, err := q.API.GetStatements(q.Probe(), d.CustomerID, client.StatementQuery{})
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}

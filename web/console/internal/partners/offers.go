@@ -2,6 +2,7 @@ package partners
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
@@ -34,6 +35,14 @@ func (o offer) AgentName() string {
 
 // KnownToFail reports whether the buyer is told that the offer is unavailable.
 func (o offer) KnownToFail() bool { return o.Unavailable != nil && *o.Unavailable }
+
+// Refusal returns the badge that says why the buyer's calls are refused, or "".
+func (o offer) Refusal() string {
+	if !o.Verdict.Blocks() {
+		return ""
+	}
+	return strings.ReplaceAll(o.Verdict.Code, "_", " ")
+}
 
 // Buyer returns the name by which runs and trends know the buyer.
 func (o offer) Buyer() string {

@@ -91,7 +91,7 @@ func (v *partnerView) NewOfferPath() string {
 	} else if v.Partner == nil {
 		page = "new-customer"
 	}
-	return ui.Path("offers", page) + "?" + query.Encode()
+	return ui.Path("offers") + "/" + page + "?" + query.Encode()
 }
 
 // CheckedPeering returns the ID of the peering that the button Check tests, or "".
@@ -127,7 +127,7 @@ func readPartner(q *ui.Request, name string) (*Partner, error) {
 		return d.Partners[i], nil
 	}
 
-	if n, err := q.API.GetPeer(q.Context(), name); err == nil && n.Organization == name && n.PeeringID != "" {
+	if n, err := q.API.GetPeer(q.Probe(), name); err == nil && n.Organization == name && n.PeeringID != "" {
 		partner.Nodes = []client.KnownPeer{*n}
 	}
 	return partner, nil
@@ -152,7 +152,7 @@ func showPartner(q *ui.Request) error {
 	if peerings != nil {
 		v.Status = v.Partner.Health()
 	} else if q.Operator() { // no node has answered yet, or the peering has ended
-		p, err := q.API.GetPeering(q.Context(), name)
+		p, err := q.API.GetPeering(q.Probe(), name)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return err
 		}
@@ -192,6 +192,14 @@ func showCustomer(q *ui.Request) (err error) {
 	return v.show(q, peerings)
 }
 
+// suspension returns the verdict on a node of a suspended peering, or else nil.
+func suspension(n *client.KnownPeer) *client.TargetVerdict {
+	if n.State != string(peerstate.Suspended) {
+		return nil
+	}
+	return &client.TargetVerdict{Code: n.State}
+}
+
 func (v *partnerView) readBought(q *ui.Request) {
 	n := v.Partner.Best()
 	if n == nil || n.Capabilities == nil {
@@ -200,7 +208,7 @@ func (v *partnerView) readBought(q *ui.Request) {
 	ctx, cancel := context.WithTimeout(q.Context(), catalogTime)
 	defer cancel()
 	for i, o := range n.Capabilities.Offers {
-		p := purchase{OfferSummary: o, Badges: OfferBadges("", peerstate.ReportedHealth(n, &o, nil))}
+		p := purchase{OfferSummary: o, Badges: OfferBadges("", peerstate.ReportedHealth(n, &o, suspension(n)))}
 		if o.TenantID == q.TenantID && i < client.DefaultLimit && q.May("agents:read") {
 			p.Entry, _ = q.API.GetCatalogEntry(ctx, v.Buyer, o.AgentID) // the summary has the price
 		}
@@ -236,7 +244,9 @@ func (v *partnerView) show(q *ui.Request, peerings []string) error {
 		if v.Partner != nil {
 			return fault.New(fault.NotFound, "There is no peer %.130q.", v.Buyer)
 		}
-		return fault.New(fault.NotFound, "There is no customer %.130q.", Name(v.Buyer))
+		if !q.May("tenants:admin") || !slices.Contains(knownCustomers(q), Name(v.Buyer)) {
+			return fault.New(fault.NotFound, "There is no customer %.130q.", Name(v.Buyer))
+		}
 	}
 
 	slices.SortFunc(v.Failures, func(a, b failure) int { return b.At.Compare(a.At) })
@@ -286,7 +296,7 @@ func (v *partnerView) readLedgers(q *ui.Request, peerings []string) {
 			v.Budgets = append(v.Budgets, grantBudget{p.ID, g, ui.GrantMeter(p, g.TenantID)})
 		}
 	}
-	found, err := q.API.GetStatements(q.Context(), Name(v.Buyer), client.StatementQuery{})
+	found, err := q.API.GetStatements(q.Probe(), Name(v.Buyer), client.StatementQuery{})
 	if fault.Is(err, fault.NotFound) || !v.ok("the statements", err) {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
@@ -220,32 +221,72 @@ type customer struct {
 
 func readCustomer(q *ui.Request, tenantID string) customer {
 	if q.AdminAPI && q.Operator() {
-		if t, err := q.API.GetTenant(q.Context(), tenantID); err == nil {
+		if t, err := q.API.GetTenant(q.Probe(), tenantID); err == nil {
 			return customer{ID: tenantID, Name: t.Name, Status: t.Status}
 		}
 	}
 	return customer{ID: tenantID, Name: tenantID}
 }
 
+// knownCustomers returns the buying tenants that the reader knows of even without an offer: those that have
+// bought from the reader's tenant within a year, and for an operator also the customers of other tenants.
+func knownCustomers(q *ui.Request) (tenantIDs []string) {
+	ctx, now := q.Context(), time.Now().UTC()
+	if usage, err := q.API.Usage(ctx, client.UsageQuery{Window: "month", From: now.AddDate(-1, 0, 0)}); err == nil {
+		for _, sale := range usage.Sales {
+			if sale.Organization == q.Organization {
+				tenantIDs = append(tenantIDs, sale.PartnerTenantID)
+			}
+		}
+	}
+	if !q.Operator() {
+		return tenantIDs
+	}
+
+	for _, day := range []time.Time{now, now.AddDate(0, 0, -now.Day())} {
+		found, err := q.API.GetStatements(ctx, id.LocalPeerings, client.StatementQuery{Month: day.Format("2006-01")})
+		for i := 0; err == nil && i < len(found.Statements); i++ {
+			tenantIDs = append(tenantIDs, found.Statements[i].Sums.Origin.TenantID)
+		}
+	}
+
+	if q.AdminAPI {
+		for _, t := range ui.Choices(ctx, q.API.Tenants()) {
+			if slices.Contains(t.Metadata.Tags, "customer") {
+				tenantIDs = append(tenantIDs, t.ID)
+			}
+		}
+	}
+	return tenantIDs
+}
+
 func listCustomers(q *ui.Request) error {
-	offers, err := readOffers(q, q.API.OffersTo(id.LocalPeerings))
+	offers, err := readOffers(q, q.API.OffersWithHealth(id.LocalPeerings))
 	if err != nil {
 		return err
 	}
-	after := q.Query("cursor")
-	offers = slices.DeleteFunc(offers, func(o offer) bool { return o.PartnerTenantID <= after })
-	slices.SortStableFunc(offers, func(a, b offer) int { return strings.Compare(a.PartnerTenantID, b.PartnerTenantID) })
-	var v customersView
+
+	byCustomer := make(map[string][]offer)
+	for _, tenantID := range knownCustomers(q) {
+		byCustomer[tenantID] = nil
+	}
 	for _, o := range offers {
-		if n := len(v.Customers); n == 0 || v.Customers[n-1].ID != o.PartnerTenantID {
-			if n == client.MaxLimit {
-				v.Next = v.Customers[n-1].ID
-				break
-			}
-			v.Customers = append(v.Customers, readCustomer(q, o.PartnerTenantID))
+		byCustomer[o.PartnerTenantID] = append(byCustomer[o.PartnerTenantID], o)
+	}
+
+	var v customersView
+	for _, tenantID := range slices.Sorted(maps.Keys(byCustomer)) {
+		if tenantID <= q.Query("cursor") {
+			continue
 		}
-		c := &v.Customers[len(v.Customers)-1]
-		c.Offers = append(c.Offers, o)
+		if n := len(v.Customers); n == client.MaxLimit {
+			v.Next = v.Customers[n-1].ID
+			break
+		}
+
+		c := readCustomer(q, tenantID)
+		c.Offers = byCustomer[tenantID]
+		v.Customers = append(v.Customers, c)
 	}
 	return q.Show(ui.Page{Template: "customers.html", Title: "Customers", View: v})
 }

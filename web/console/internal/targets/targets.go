@@ -70,7 +70,7 @@ func Read(q *ui.Request, routeID string) *Table {
 		return nil
 	}
 
-	stats, err := q.API.RouteStats(q.Context(), routeID)
+	stats, err := q.API.RouteStats(q.Probe(), routeID)
 	if fault.Is(err, fault.Forbidden) || fault.Is(err, fault.NotFound) {
 		return nil
 	}

@@ -4,6 +4,7 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"io/fs"
 	"math"
@@ -16,16 +17,37 @@ import (
 	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/inprocess"
 )
 
 // Root is the path below which all pages are.
 const Root = "/console/"
+
+// pageNames follow a section in the addresses of pages, where objects have their IDs. An object with such
+// an ID gets idMark before it, which no ID contains.
+var pageNames = []string{"new", "compare", "explain"}
+
+const idMark = "~"
+
+// NewPath returns the address of the form for a section's new object.
+func NewPath(section string) string { return Root + section + "/new" }
+
+// UnmarkID returns the ID that a part of an address stands for.
+func UnmarkID(part string) string {
+	if name, marked := strings.CutPrefix(part, idMark); marked && slices.Contains(pageNames, name) {
+		return name
+	}
+	return part
+}
 
 // Path returns the address of a page, with its parts escaped.
 func Path(parts ...string) string {
 	escaped := make([]string, len(parts))
 	for i, p := range parts {
 		escaped[i] = url.PathEscape(p)
+		if i == 1 && slices.Contains(pageNames, p) {
+			escaped[i] = idMark + p
+		}
 	}
 	return Root + strings.Join(escaped, "/")
 }
@@ -69,6 +91,8 @@ type Request struct {
 	// CellFormats displays the cells of uploaded workbooks. It may be nil.
 	CellFormats document.CellFormats
 	Detour      Detour
+	// UploadRefusal is the error of Uploads if the files were too large to be read.
+	UploadRefusal error
 }
 
 // A Detour sends the browser to another site, from which it returns within ten minutes.
@@ -85,6 +109,9 @@ type Detour interface {
 
 // Query returns a parameter of the address.
 func (q *Request) Query(name string) string { return strings.TrimSpace(q.URL.Query().Get(name)) }
+
+// Probe returns the context for a call that the console makes to learn whether something exists.
+func (q *Request) Probe() context.Context { return inprocess.Probe(q.Context()) }
 
 // Operator reports whether the reader is a platform administrator.
 func (q *Request) Operator() bool { return q.May("platform:admin") }
@@ -174,8 +201,8 @@ type Upload struct {
 
 // Uploads returns the files of the field "file".
 func (q *Request) Uploads() (all []Upload, err error) {
-	if q.MultipartForm == nil {
-		return nil, nil
+	if q.MultipartForm == nil || q.UploadRefusal != nil {
+		return nil, q.UploadRefusal
 	}
 	for _, h := range q.MultipartForm.File["file"] {
 		f, err := h.Open()
