@@ -312,8 +312,8 @@ func modelEdits() []editCase {
 			{"--percent 9", "percent=9", "!percent"},
 			{"--canary own/three", "canary.model=own/three", "-canary"},
 			{"--by tenant", "by=tenant", "by=tenant"},
-			{"own/three", `models=["own/three"]`, ""},
-			{"own/two", `models=["own/two"] -canary`, ""},
+			{"own/three", `models=["own/three"] chat_models=["own/three"]`, ""},
+			{"own/two", `models=["own/two"] chat_models=["own/two"] -canary`, ""},
 		},
 	}, {
 		command: "budgets put", object: "edited", role: cli.RoleTenantAdmin,
