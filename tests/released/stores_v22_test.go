@@ -11,8 +11,8 @@ import (
 const notesTools = `"tool_ids":["tool.kv.put","tool.kv.get"]`
 
 // version22 adds a user's memory at an agent that names no owner, an agent that shares its memory, options that
-// are turned off, a tool with a key in its URL, a run that has acted, one that has passed over a target, and
-// the retention period of a deleted agent.
+// are turned off, a tool with a key in its URL, a run that has acted, one that has passed over a target, the
+// held delivery of a paused webhook, and the retention period of a deleted agent.
 func (w *fixtureWriter) version22() {
 	w.put(w.tenant, "/v1/agents/agt_diary", `{"agent":{`+notesTools+`}}`)
 	w.put(w.tenant, "/v1/agents/agt_sharing", `{"agent":{"memory_owner":"tenant",`+notesTools+`}}`)
@@ -36,6 +36,11 @@ func (w *fixtureWriter) version22() {
 	w.put(w.tenant, "/v1/federation/routes/rte_passing", `{"route":{"match":{"labels":{"team":"passing"}},
 		"targets":[{"organization":"umbrella"},{"local":true,"weight":0}]}}`)
 	w.finish(w.tenant.Ask(w.t, "agt_diary", "hello", `"context":{"labels":{"team":"passing"}}`))
+
+	w.put(w.tenant, "/v1/webhooks/whk_paused", `{"webhook":{"url":"http://`+fixtureServer+`/paused","status":"paused",
+		"events":["agentos.run.completed"],"agent_ids":["agt_flexible"]}}`)
+	w.finish(w.tenant.Ask(w.t, "agt_flexible", "hello"))
+	w.expect(w.tenant, "/v1/webhooks/whk_paused/deliveries")
 
 	w.send(w.tenant, "PUT", "/v1/agents/agt_former", `{"agent":{"run_retention_ms":3155760000000}}`)
 	w.finish(w.tenant.Ask(w.t, "agt_former", "hello"))

@@ -256,7 +256,7 @@ func (w *fixtureWriter) version6() {
 	peer.Stop(w.t)
 
 	file := w.send(w.tenant, "POST", "/v1/files?name=prices.csv", "Gr\xf6\xdfe;12\r\n",
-		"Content-Type", "text/csv; charset=windows-1252").Str("file.file_id")
+		"Content-Type", "-", "Content-Type", "text/csv; charset=windows-1252").Str("file.file_id")
 	w.expect(w.tenant, "/v1/federation/offers", "/v1/federation/routes", "/v1/tools/tool.bought", "/v1/files/"+file)
 }
 
