@@ -101,7 +101,7 @@ var formats = []format{
 		},
 	},
 	{
-		name: "bedrock", frame: func(chunk string) string { return awsFrame("contentBlockDelta", chunk) }, allocations: 10,
+		name: "bedrock", frame: func(chunk string) string { return awsFrame("contentBlockDelta", chunk) }, allocations: 32, // most of them in AWS's decoder of frames
 		open: func(o transport.Options) (model.Provider, error) {
 			return bedrock.New(bedrock.Options{Options: o, Region: "r"})
 		},
