@@ -119,7 +119,8 @@ func (s *Schedule) checkDays() error {
 		return nil
 	}
 	return fault.Invalid("schedule.cron", "The day fields %q and %q of the cron expression are ambiguous: a crontab requires both to "+
-		"match, and other schedulers either one. One of them must be *. To run when either matches, write them without *, as in 1-31/2.",
+		"match, and other schedulers either one. One of them must be *. To run when either matches, write both without *, "+
+		"as in 1-7 and sun. A day that must match both, such as the first Sunday, can't be expressed.",
 		ofMonth, ofWeek)
 }
 

@@ -101,6 +101,10 @@ func (r *PriceRequest) List() (l *PriceList, skipped Skipped, err error) {
 			l.Models[name] = *price
 		}
 	}
+	if len(l.Models) == 0 && len(skipped.Unpriced) > 0 { // the list would only remove all prices
+		return nil, skipped, noPrice("models." + skipped.Unpriced[0])
+	}
+
 	if r.Default == nil {
 		return l, skipped, nil // Table names what is missing
 	}

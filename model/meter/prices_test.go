@@ -3,6 +3,7 @@ package meter_test
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -203,5 +204,18 @@ func TestPriceRequest_PublicList(t *testing.T) {
 	again, err := table.List().Table(table.AsOf)
 	if diff := cmp.Diff(table.Prices, again.Prices); err != nil || diff != "" {
 		t.Errorf("what is shown can't be sent back: %v %s", err, diff)
+	}
+}
+
+// A list whose entries are all skipped would only remove the stored prices.
+func TestPriceRequest_NothingUsable(t *testing.T) {
+	var request meter.PriceRequest
+	text := `{"models":{"half":{"input_cost_per_token":2e-8,"litellm_provider":"openai","mode":"chat"}}}`
+	if err := json.Unmarshal([]byte(text), &request); err != nil {
+		t.Fatal(err)
+	}
+
+	if list, _, err := request.List(); err == nil || !strings.Contains(err.Error(), "Both prices are required") {
+		t.Errorf("got the list %+v and the error %v, want a refusal that asks for both prices", list, err)
 	}
 }

@@ -98,3 +98,7 @@ func unavailableHint(e *fault.Error) string {
 	}
 	return "" // the node is running, and names the server that isn't
 }
+
+// CommonCharsets continues a hint that asks for a file's encoding.
+const CommonCharsets = "such as --charset windows-1252 (western Europe and America), windows-1250 (central Europe), " +
+	"windows-1251 (Cyrillic), utf-16le or utf-16be"

@@ -76,7 +76,7 @@ func (l *load) readDirectory(
 			d.Document, err = document.Split(ctx, d.Source, content, options)
 		}
 		if document.NeedsCharset(err) {
-			err = fmt.Errorf("%w, or add --charset: usually --charset windows-1252 in western Europe and America", err)
+			err = fmt.Errorf("%w, or add --charset, %s", err, cli.CommonCharsets)
 		}
 		if err != nil {
 			skipped = append(skipped, docload.SkippedFile{

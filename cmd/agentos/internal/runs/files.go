@@ -136,7 +136,7 @@ func (u upload) send(ctx context.Context, c *cli.Conn) (*client.File, error) {
 	}
 	f, err := c.CreateFileAs(ctx, u.name, mediaType, u.content)
 	if err != nil && fault.Of(err).Details["reason"] == file.ReasonCharset {
-		err = cli.WithHint(err, "specify the file's encoding with --charset: usually --charset windows-1252 in western Europe and America")
+		err = cli.WithHint(err, "specify the file's encoding with --charset, "+cli.CommonCharsets)
 	}
 	return f, err
 }

@@ -59,7 +59,8 @@ var encodings = []form.Option{
 	{Value: "shift_jis", Label: "Japanese (Shift JIS)"},
 	{Value: "euc-jp", Label: "Japanese (EUC-JP)"},
 	{Value: "euc-kr", Label: "Korean (EUC-KR)"},
-	{Value: "utf-16le", Label: "UTF-16 without a byte order mark"},
+	{Value: "utf-16le", Label: "UTF-16 LE without a byte order mark (Windows)"},
+	{Value: "utf-16be", Label: "UTF-16 BE without a byte order mark"},
 }
 
 type settings struct {
