@@ -21,8 +21,18 @@ func (c *call) backends() error {
 	if err != nil {
 		return err
 	}
-	health := c.s.o.Models.Health(c.ctx())
-	outcomes, members := c.s.backendOutcomes(c.ctx(), true)
+	brief, err := c.flag("brief")
+	if err != nil {
+		return err
+	}
+
+	var health map[string]error
+	if brief {
+		health = c.s.probes.get(c.ctx(), c.s.o.Models.Health)
+	} else {
+		health = c.s.o.Models.Health(c.ctx())
+	}
+	outcomes, members := c.s.backendOutcomes(c.ctx(), !brief)
 	gaps := c.backendGaps()
 	type listed struct {
 		Name    string `json:"name"`

@@ -21,18 +21,17 @@ type soldOffer struct {
 	offer.Listed
 	// Unavailable is what the buyer is told; nil if that isn't known.
 	Unavailable *bool `json:"unavailable,omitempty"`
-	// Verdict is set if the buyer is a tenant of this cluster, and a price or a limit refuses its runs.
+	// Verdict is set if a limit refuses the buyer's runs, or a price that a tenant of this cluster hasn't accepted.
 	Verdict *run.Verdict `json:"verdict,omitempty"`
 }
 
 // judgeStored sets the health of offers whose grants it reads from the store. Only the peering's id and
-// the offer are set in sales.
-func (c *call) judgeStored(depth offerhealth.Depth, sales []offerhealth.Sale) {
+// the offer are set in sales. It returns the sales that have a grant.
+func (c *call) judgeStored(depth offerhealth.Depth, sales []offerhealth.Sale) (granted []offerhealth.Sale) {
 	if len(sales) == 0 {
-		return
+		return nil
 	}
 
-	var granted []offerhealth.Sale
 	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error { // or the health stays unknown
 		var p registry.Peering
 		for _, s := range sales {
@@ -46,6 +45,7 @@ func (c *call) judgeStored(depth offerhealth.Depth, sales []offerhealth.Sale) {
 		return nil
 	})
 	c.s.offerHealth.Mark(c.ctx(), depth, granted)
+	return granted
 }
 
 // judgeOwn sets the health of this cluster's offers.
@@ -60,11 +60,17 @@ func (c *call) judgeOwn(offers []soldOffer) {
 		}
 	}
 
-	c.judgeStored(offerhealth.ForList, sales)
+	refusals := make(map[*registry.OfferSummary]*run.Verdict)
+	for _, s := range c.judgeStored(offerhealth.ForList, sales) {
+		refusals[s.Offer], _ = c.s.offerHealth.GrantRefusal(c.ctx(), s) // or the verdict stays unknown
+	}
+
 	for i := range offers {
-		offers[i].Unavailable = summaries[i].Unavailable
-		if offers[i].Granted && id.IsLocalPeering(offers[i].PeeringID) {
-			offers[i].Verdict = c.s.o.Offered.BuyerRefusal(c.ctx(), &offers[i].Listed)
+		o := &offers[i]
+		o.Unavailable = summaries[i].Unavailable
+		o.Verdict = refusals[&summaries[i]]
+		if o.Verdict == nil && o.Granted && id.IsLocalPeering(o.PeeringID) {
+			o.Verdict = c.s.o.Offered.BuyerRefusal(c.ctx(), &o.Listed)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -153,10 +152,7 @@ func Notify(tx storage.Tx, tenantID string, news func() (*News, error)) error {
 	if err != nil {
 		return err
 	}
-	hooks = slices.DeleteFunc(hooks, func(w *stored) bool {
-		lost := w.Status == Paused && feature.SafeDefaults.Require(tx) != nil // an older leader would release nothing
-		return lost || !w.wants(n)
-	})
+	hooks = slices.DeleteFunc(hooks, func(w *stored) bool { return dropsEvents(tx, w.Status) || !w.wants(n) })
 	data, err := shareLabels(tx, tenantID, n, len(hooks))
 	if err != nil {
 		return err

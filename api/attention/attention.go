@@ -29,6 +29,8 @@ type Reader struct {
 	AdminAPI bool
 }
 
+func (r Reader) isOperator() bool { return r.AdminAPI && r.May("platform:admin") }
+
 // A Report has all warnings that a reader may see.
 type Report struct {
 	Warnings []Warning
@@ -45,7 +47,7 @@ func (r *Report) HasFault(topics ...string) bool {
 // Read returns the warnings of all topics. A topic that can't be read has a warning that says so.
 func Read(ctx context.Context, r Reader) *Report {
 	report := new(Report)
-	operator := r.AdminAPI && r.May("platform:admin")
+	operator := r.isOperator()
 
 	topics := []struct {
 		name    string
@@ -92,7 +94,7 @@ func fail(topic, format string, args ...any) Warning {
 }
 
 func readBackends(ctx context.Context, r Reader) (warnings []Warning, err error) {
-	for b, err := range r.API.Backends().All(ctx) {
+	for b, err := range r.API.BriefBackends().All(ctx) {
 		switch {
 		case err != nil:
 			return warnings, err

@@ -11,19 +11,22 @@ import (
 	"github.com/nexixai/agentos/api/peerstate"
 )
 
-// maxPeerPages limits the pages of nodes that are read.
-const maxPeerPages = 2
-
 func readPeers(ctx context.Context, r Reader) ([]Warning, error) {
-	faults, paired, err := readPeerFaults(ctx, r.API)
+	nodes, away, err := readNodes(ctx, r.API)
 	if err != nil {
 		return nil, err
 	}
+
+	if r.isOperator() { // the cluster's warnings name its members
+		nodes = slices.DeleteFunc(nodes, func(n client.KnownPeer) bool { return n.PeeringID == "" && n.Card == nil })
+	}
+	faults, paired := peerFaults(nodes, away)
 
 	var warnings []Warning
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		warnings = append(warnings, fail("peers", "The peer %s: %s", name, faults[name]))
 	}
+	warnings = append(warnings, ofNodes(nodes, away, faults)...)
 
 	if paired && r.May("runs:read") {
 		stats, err := r.API.RouteStats(ctx, "")
@@ -40,41 +43,63 @@ func readPeers(ctx context.Context, r Reader) ([]Warning, error) {
 	return append(warnings, more...), err
 }
 
-// readPeerFaults returns why no node of a peer can be used, by the peer's name.
-func readPeerFaults(ctx context.Context, api *client.Client) (faults map[string]string, paired bool, err error) {
-	faults = make(map[string]string)
-	usable := make(map[string]bool)
-
-	cursor := ""
-	for range maxPeerPages {
-		page, err := api.Peers().Page(ctx, cursor, client.MaxLimit)
+// readNodes returns all known nodes, except those of ended peerings, and the addresses that don't respond.
+func readNodes(ctx context.Context, api *client.Client) (nodes []client.KnownPeer, away []client.AwayPeer, err error) {
+	for page, err := range api.Peers().Pages(ctx) {
 		if err != nil {
-			return nil, false, err
+			return nil, nil, err
 		}
 
-		var away []client.AwayPeer
-		_ = page.Beside("unreachable", &away) // the member is optional
-		for _, a := range away {
-			faults[a.Organization] = cmp.Or(faults[a.Organization], "unreachable. "+a.Reason)
+		nodes = append(nodes, page.Items...)
+		if away == nil {
+			_ = page.Beside("unreachable", &away) // the member is optional
 		}
+	}
+	return slices.DeleteFunc(nodes, func(n client.KnownPeer) bool { return n.State == "revoked" }), away, nil
+}
 
-		for _, node := range page.Items {
-			switch {
-			case node.PeeringID == "" || node.Card != nil || node.State == "revoked":
-			case peerstate.Faulty(&node):
-				faults[node.Organization] = describeFault(&node)
-			default:
-				usable[node.Organization] = true
-			}
-		}
+// peerFaults returns why no node of a peer can be used, by the peer's name.
+func peerFaults(nodes []client.KnownPeer, away []client.AwayPeer) (faults map[string]string, paired bool) {
+	faults = make(map[string]string)
+	for _, a := range away {
+		faults[a.Organization] = cmp.Or(faults[a.Organization], "unreachable. "+a.Reason)
+	}
 
-		if cursor = page.Next; cursor == "" {
-			break
+	usable := make(map[string]bool)
+	for _, node := range nodes {
+		switch {
+		case node.PeeringID == "" || node.Card != nil:
+		case peerstate.Faulty(&node):
+			faults[node.Organization] = describeFault(&node)
+		default:
+			usable[node.Organization] = true
 		}
 	}
 
 	maps.DeleteFunc(faults, func(name, _ string) bool { return usable[name] })
-	return faults, len(faults)+len(usable) > 0, nil
+	return faults, len(faults)+len(usable) > 0
+}
+
+// ofNodes returns the conflicts of introduced organisations, and the warnings about single nodes and addresses,
+// except at the peers that have a fault as a whole.
+func ofNodes(nodes []client.KnownPeer, away []client.AwayPeer, faults map[string]string) (warnings []Warning) {
+	var named []client.KnownPeer
+	for _, node := range nodes {
+		switch {
+		case node.Card != nil && node.Card.Conflict:
+			warnings = append(warnings, warn("peers", "The introduction of %s has a conflict: %s", node.Organization, node.Reason))
+		case node.Card == nil && peerstate.Faulty(&node) && faults[node.Organization] == "":
+			named = append(named, node)
+			warnings = append(warnings, warn("peers", "The node %s of %s: %s", node.StackID, node.Organization, describeFault(&node)))
+		}
+	}
+
+	for _, a := range away {
+		if faults[a.Organization] == "" && !peerstate.Listed(named, a) {
+			warnings = append(warnings, warn("peers", "The address %s of %s is unreachable. %s", a.Address, a.Organization, a.Reason))
+		}
+	}
+	return warnings
 }
 
 func describeFault(node *client.KnownPeer) string {
@@ -106,19 +131,22 @@ func ofTargets(stats []client.RouteStats, faults map[string]string) (warnings []
 
 // readPeerings returns what only a platform administrator sees: requests to pair, and detached peerings.
 func readPeerings(ctx context.Context, api *client.Client) (warnings []Warning, err error) {
-	page, err := api.Peerings().Page(ctx, "", client.MaxLimit)
-	if err != nil {
-		return nil, err
-	}
+	var requests []client.PeeringRequest
+	for page, err := range api.Peerings().Pages(ctx) {
+		if err != nil {
+			return warnings, err
+		}
 
-	for _, p := range page.Items {
-		if p.Detached != "" {
-			warnings = append(warnings, fail("peers", "%s", p.Detached))
+		for _, p := range page.Items {
+			if p.Detached != "" {
+				warnings = append(warnings, fail("peers", "%s", p.Detached))
+			}
+		}
+		if requests == nil {
+			_ = page.Beside("requests", &requests) // the member is optional
 		}
 	}
 
-	var requests []client.PeeringRequest
-	_ = page.Beside("requests", &requests) // the member is optional
 	for _, r := range requests {
 		warnings = append(warnings, warn("peers", "%s was introduced by %s, and asks to pair with you.", r.Organization, r.Via))
 	}

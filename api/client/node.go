@@ -149,6 +149,13 @@ func (c *Client) Backends() *List[Backend] {
 	return &List[Backend]{c: c, path: "/v1/admin/backends", plural: "backends"}
 }
 
+// BriefBackends is Backends with the results of recent probes, for callers that poll.
+func (c *Client) BriefBackends() *List[Backend] {
+	list := c.Backends()
+	list.query = url.Values{"brief": {"true"}}
+	return list
+}
+
 // Usage returns a summary of what the tenant spent.
 func (c *Client) Usage(ctx context.Context, u UsageQuery) (*Usage, error) {
 	return request[Usage](ctx, c, Request{Method: http.MethodGet, Path: "/v1/usage", Query: u.values()}, "usage")

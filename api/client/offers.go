@@ -57,7 +57,7 @@ type Offer struct {
 	Description string `json:"description,omitempty"`
 	// Unavailable is the health that the buyer is told. Only GetOffer and OffersWithHealth set it.
 	Unavailable *bool `json:"unavailable,omitempty"`
-	// Verdict says why a price or a limit refuses the runs of a buyer in this cluster. The same calls set it.
+	// Verdict says why a limit refuses the buyer's runs or, for a buyer in this cluster, a price. The same calls set it.
 	Verdict *TargetVerdict `json:"verdict,omitempty"`
 	// ShareMemory and KeepGrant are as in NewOffer.
 	ShareMemory bool `json:"share_memory,omitempty"`

@@ -25,6 +25,8 @@ type Webhook struct {
 	// DroppedEvents counts the events that were lost since DroppedSince, because too many were held during a pause.
 	DroppedEvents int64      `json:"dropped_events,omitempty"`
 	DroppedSince  *time.Time `json:"dropped_since,omitempty"`
+	// DropsEvents says that the webhook is paused and holds no events, because the cluster's upgrade isn't final.
+	DropsEvents bool `json:"drops_events,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
 	// Secret is the key for checking signatures. Only a new webhook has it, once.

@@ -24,7 +24,7 @@ func All() []Kind {
 		{"schedule", "/v1/schedules", "schedule_id", readOnly(
 			"status", "paused_because", "principal_id", "last_run_id", "skips", "next_at", "hook_url",
 		)},
-		{"webhook", "/v1/webhooks", "webhook_id", readOnly("status", "paused_because", "secret", "dropped_events", "dropped_since")},
+		{"webhook", "/v1/webhooks", "webhook_id", readOnly("status", "paused_because", "secret", "dropped_events", "dropped_since", "drops_events")},
 	}
 }
 

@@ -171,27 +171,41 @@ func (s Sessions) Delete(ctx context.Context, tenantID, id string) error {
 	return err
 }
 
-// signOutID is the id of the record that says that a session has ended. Each has an owner of its own, so
-// that PerPrincipal removes none.
-func signOutID(token string) string {
-	sum := sha256.Sum256([]byte(token))
-	return hex.EncodeToString(sum[:16]) + ".signed-out"
+// signOutID returns the id of the record that says that a session has ended. The sign-outs of an API key
+// have an owner of their own, so that PerPrincipal bounds them, and they end no stored session.
+func signOutID(apiKey, token string) (owner, id string) {
+	ofKey := sha256.Sum256([]byte("signed-out " + apiKey))
+	ofToken := sha256.Sum256([]byte(token))
+
+	owner = hex.EncodeToString(ofKey[:16]) + "."
+	return owner, owner + hex.EncodeToString(ofToken[:16])
 }
 
 // SignOut records that a session which is only in a cookie has ended early. The record expires at ends, as
 // the cookie does.
-func (s Sessions) SignOut(ctx context.Context, tenantID, token string, ends time.Time) error {
-	c := change{TenantID: tenantID, ID: signOutID(token), record: record{Ends: ends}}
-	_, _, err := s.Commands.create.Do(ctx, s.Store, "", c)
+func (s Sessions) SignOut(ctx context.Context, tenantID, apiKey, token string, ends time.Time) error {
+	_, id := signOutID(apiKey, token)
+	_, _, err := s.Commands.create.Do(ctx, s.Store, "", change{TenantID: tenantID, ID: id, record: record{Ends: ends}})
 	return err
 }
 
 // SignedOut reports whether this node's copy of the store has a session's sign-out. It needs no quorum.
-func (s Sessions) SignedOut(ctx context.Context, tenantID, token string) (signedOut bool, err error) {
-	err = s.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
-		raw, err := v.Get(key(tenantID, signOutID(token)))
-		signedOut = raw != nil
-		return err
+// Only the PerPrincipal sign-outs that end last are kept, so a session that ends before all of those counts
+// as signed out too.
+func (s Sessions) SignedOut(ctx context.Context, tenantID, apiKey, token string, ends time.Time) (bool, error) {
+	owner, id := signOutID(apiKey, token)
+	found := false
+	later := 0
+
+	err := s.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
+		return v.Scan(storage.Prefix(key(tenantID, owner)), func(k string, raw []byte) bool {
+			var r record
+			if json.Unmarshal(raw, &r) == nil && !r.Ends.Before(ends) {
+				later++
+			}
+			found = k == key(tenantID, id)
+			return !found
+		})
 	})
-	return signedOut, err
+	return found || later >= PerPrincipal, err
 }

@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,4 +70,51 @@ func TestSessions(t *testing.T) {
 			t.Error("an expired session is still stored")
 		}
 	})
+}
+
+// The sign-outs of a key are bounded, and dropping one revives no session.
+func TestSignOut_Bounded(t *testing.T) {
+	ctx, reg := t.Context(), storage.NewRegistry()
+	tenants, commands := tenancy.Define(reg), session.Define(reg)
+	store := mem.New(mem.Options{Registry: reg})
+	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
+	store.Start()
+	defer store.Close()
+	defer directory.Close()
+	if _, _, err := directory.EnsureTenant(ctx, tenancy.TenantCreate{ID: "tnt_a"}); err != nil {
+		t.Fatal(err)
+	}
+
+	const signOuts = 3 * session.PerPrincipal
+	s := session.Sessions{Store: store, Commands: commands}
+	now := time.Now()
+	ends := func(n int) time.Time { return now.Add(time.Hour + time.Duration(n)*time.Second) }
+	want := func(apiKey string, n int, want bool) {
+		t.Helper()
+		if got, err := s.SignedOut(ctx, "tnt_a", apiKey, strconv.Itoa(n), ends(n)); got != want || err != nil {
+			t.Errorf("session %d of %s: got signed out: %t, %v; want %t", n, apiKey, got, err, want)
+		}
+	}
+
+	for n := range signOuts {
+		want("aos_a", n, false)
+		if err := s.SignOut(ctx, "tnt_a", "aos_a", strconv.Itoa(n), ends(n)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for n := range signOuts {
+		want("aos_a", n, true)
+		want("aos_b", n, false)
+	}
+
+	records := 0
+	err := store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		return r.Scan(storage.Prefix(tenancy.TenantKey("tnt_a", "console-sessions", "")), func(string, []byte) bool {
+			records++
+			return true
+		})
+	})
+	if records != session.PerPrincipal || err != nil {
+		t.Errorf("got %d records, %v; want %d", records, err, session.PerPrincipal)
+	}
 }

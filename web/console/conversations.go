@@ -4,7 +4,6 @@ import (
 	"net/url"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -95,7 +94,7 @@ func (q *request) showTalk() error {
 	if len(runs) == 0 {
 		return errNoPage
 	}
-	v := talkView{ID: conversationID, Last: q.runLine(&runs[0]), Once: id.New(id.Idempotency)}
+	v := talkView{ID: conversationID, Last: q.runLine(&runs[0]), Once: q.once("once")}
 	v.Here = ui.Path("conversations", conversationID)
 	v.Unsolved = v.Last.State == "waiting"
 	if q.rights().Restricted() {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -46,7 +45,7 @@ func (q *request) showNewRun() error {
 	if q.problem != nil {
 		given = func(name string) (string, bool) { return q.form(name), q.r.PostForm.Has(name) }
 	}
-	v := newRunView{Attached: q.attachments(), Once: id.New(id.Idempotency)}
+	v := newRunView{Attached: q.attachments(), Once: q.once("once")}
 	if runID := cmp.Or(q.form("like"), q.query("like")); runID != "" {
 		r, err := q.api.GetRun(q.r.Context(), runID)
 		switch {

@@ -170,7 +170,7 @@ func (o *objects) show(q *request, v *objectView) error {
 
 // showDefinition shows an object with object.html.
 func (o *objects) showDefinition(q *request, v *objectView) error {
-	v.Once = id.New(id.Idempotency)
+	v.Once = q.once("once")
 	o.addForm(q, v)
 	return q.show("object.html", cmp.Or(v.ID, "New "+o.One), v)
 }

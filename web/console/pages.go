@@ -232,7 +232,7 @@ func (q *request) show(name, title string, view any) error {
 		return err
 	}
 	if q.status >= http.StatusBadRequest {
-		page = legible(form.Refill(page, q.sent.action, q.sent.values))
+		page = legible(form.Refill(page, q.sent.method, q.sent.action, q.sent.values))
 	}
 
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -20,6 +20,7 @@ func correctable(f *fault.Error) bool { return f.Code != fault.Unauthorized }
 // refuse sets the status of the response for an error.
 func (q *request) refuse(err error) *fault.Error {
 	f := fault.Of(err)
+	q.noteOutcome(err)
 	q.status = cmp.Or(statuses[f.Code], http.StatusBadRequest)
 	q.setRetryAfter(f)
 
@@ -80,6 +81,7 @@ func (c *Console) hasPage(address string) bool {
 
 // submitted is the form that a request has sent.
 type submitted struct {
+	method string
 	action string
 	values url.Values
 }
@@ -87,9 +89,9 @@ type submitted struct {
 // submittedBy returns the form in the body of a request, or else in its address.
 func submittedBy(r *http.Request) submitted {
 	if r.Method == http.MethodPost {
-		return submitted{r.URL.Path, r.PostForm}
+		return submitted{http.MethodPost, r.URL.Path, r.PostForm}
 	}
-	return submitted{strings.TrimSuffix(r.URL.Path, downloadSuffix), r.URL.Query()}
+	return submitted{http.MethodGet, strings.TrimSuffix(r.URL.Path, downloadSuffix), r.URL.Query()}
 }
 
 // reason returns why a request was refused, in the words of the console.

@@ -27,6 +27,8 @@ type request struct {
 	address string
 	// sent is the form that the request has sent. A refusal returns its input.
 	sent submitted
+	// outcomeUnknown says that the form has failed in a way that may have left its change made.
+	outcomeUnknown bool
 	// uploadRefusal is set if the form's files were too large, and only its other fields were read.
 	uploadRefusal error
 	// done says what a form has changed; nil if none was sent.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -137,7 +136,7 @@ func (q *request) runHead(ctx context.Context, runID string) (*runHead, error) {
 		return nil, err
 	}
 	l := q.runLine(r)
-	h := &runHead{Run: r, rights: q.rights(), State: l.State, Took: l.Took, Elsewhere: l.Elsewhere, Token: q.token(), Once: id.New(id.Idempotency)}
+	h := &runHead{Run: r, rights: q.rights(), State: l.State, Took: l.Took, Elsewhere: l.Elsewhere, Token: q.token(), Once: q.once("once")}
 	if r.Waiting != nil && r.Waiting.For != "call" {
 		h.Waits = append(h.Waits, waitsFor(r.Waiting))
 	}

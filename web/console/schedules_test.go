@@ -89,6 +89,27 @@ func TestWebhooks(t *testing.T) {
 	}
 }
 
+// The page says what becomes of a paused webhook's events.
+func TestWebhooks_LostEvents(t *testing.T) {
+	api := of(map[string]string{"GET /v1/webhooks/whk_a/deliveries": `{"deliveries":[],"next_cursor":null}`})
+	b, base := signedIn(t, api)
+
+	const dropped = `"dropped_events":3,"dropped_since":"2026-12-25T07:00:00Z"`
+	for members, wants := range map[string]map[string]bool{
+		`"drops_events":true`:  {"events are lost": true, "events are held": false},
+		`"drops_events":false`: {"events are lost": false, "events are held": true, "dropped since": false},
+		dropped:                {"3 events dropped since": true, "2026-12-25 07:00:00": true},
+	} {
+		api.fixed["GET /v1/webhooks/whk_a"] = `{"webhook":{"webhook_id":"whk_a","status":"paused","paused_because":"Gone.",` + members + `}}`
+		page := b.page(base + "/webhooks/whk_a")
+		for text, want := range wants {
+			if got := strings.Contains(page, text); got != want {
+				t.Errorf("with %s: got %q shown: %t, want %t", members, text, got, want)
+			}
+		}
+	}
+}
+
 // A tool is tried by a run of an agent that has it.
 func TestTools_Try(t *testing.T) {
 	api := of(map[string]string{

@@ -10,8 +10,8 @@ import (
 // SignOuts stores the sign-outs of sessions that are only in a cookie, for all nodes of a cluster. Storing the
 // sessions instead would keep people from signing in while the cluster takes no writes.
 type SignOuts interface {
-	SignOut(ctx context.Context, tenantID, token string, ends time.Time) error
-	SignedOut(ctx context.Context, tenantID, token string) (bool, error)
+	SignOut(ctx context.Context, tenantID, apiKey, token string, ends time.Time) error
+	SignedOut(ctx context.Context, tenantID, apiKey, token string, ends time.Time) (bool, error)
 }
 
 // signOutPatience is how long a sign-out waits for the store.
@@ -24,7 +24,7 @@ func (q *request) dropSignedOut() error {
 		return nil
 	}
 
-	signedOut, err := q.c.o.SignOuts.SignedOut(q.r.Context(), s.TenantID, s.Token)
+	signedOut, err := q.c.o.SignOuts.SignedOut(q.r.Context(), s.TenantID, s.Key, s.Token, s.Ends)
 	if signedOut || err != nil {
 		q.session = nil
 	}
@@ -41,7 +41,7 @@ func (q *request) endSession() error {
 	case s.StoredAs != "":
 		err = q.c.o.Sessions.Delete(ctx, s.TenantID, s.StoredAs)
 	case q.c.o.SignOuts != nil:
-		err = q.c.o.SignOuts.SignOut(ctx, s.TenantID, s.Token, s.Ends)
+		err = q.c.o.SignOuts.SignOut(ctx, s.TenantID, s.Key, s.Token, s.Ends)
 	}
 
 	ended := ""

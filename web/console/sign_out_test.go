@@ -14,11 +14,13 @@ import (
 // fullDisk is a store that can be read, but takes no writes.
 type fullDisk struct{}
 
-func (fullDisk) SignOut(context.Context, string, string, time.Time) error {
+func (fullDisk) SignOut(context.Context, string, string, string, time.Time) error {
 	return fault.New(fault.Unavailable, "The disk is full.")
 }
 
-func (fullDisk) SignedOut(context.Context, string, string) (bool, error) { return false, nil }
+func (fullDisk) SignedOut(context.Context, string, string, string, time.Time) (bool, error) {
+	return false, nil
+}
 
 // Signing in stores nothing, and a sign-out that couldn't be stored says so.
 func TestSignOut_StoreTakesNoWrites(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -91,7 +90,7 @@ func (q *request) listTenants() error {
 	}
 	v := tenantsView{
 		Plans: []string{"demo", "standard", "enterprise"},
-		Once:  id.New(id.Idempotency),
+		Once:  q.once("once"),
 	}
 	var of map[string]*int64
 	v.Storage, of = q.runStorage()
@@ -174,7 +173,7 @@ func (q *request) tenant(refused *partForm, issued *client.Key) error {
 		return err
 	}
 	_, of := q.runStorage()
-	v := tenantView{tenantLine: tenantLine{*t, of[t.ID]}, Issued: issued, Once: id.New(id.Idempotency)}
+	v := tenantView{tenantLine: tenantLine{*t, of[t.ID]}, Issued: issued, Once: q.once("once")}
 	v.Roles = keyRoles(t)
 	v.AboutKeys = q.form("do") == "issue" || q.form("do") == "revoke"
 	v.Principal = strings.TrimSpace(q.query("of"))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/objectform"
@@ -64,7 +63,9 @@ func showAgent(q *request, v *objectView) error {
 }
 
 func (q *request) showWorkbench(v *workbenchView) error {
-	v.Once, v.Try = id.New(id.Idempotency), q.rights().May("runs:create") && q.rights().May("runs:read")
+	v.Once = q.once("once")
+	v.Replay.Once = q.once("replay_once")
+	v.Try = q.rights().May("runs:create") && q.rights().May("runs:read")
 	v.Member = q.rights().Member()
 	if q.editor() == "form" && v.Own && unreadable(v.Text, v.kind.Noun, v.empty()) == nil {
 		v.Form = q.agentForm(json.RawMessage(v.Text))

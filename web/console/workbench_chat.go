@@ -74,6 +74,8 @@ func (q *request) sendMessage(v *workbenchView) error {
 	} else {
 		_, err = api.CreateRun(q.r.Context(), agentID, req)
 	}
+	q.noteOutcome(err)
+
 	if f := fault.Of(err); f == nil {
 		q.r.PostForm.Del("message")
 	} else if f.Code == fault.Conflict && f.Details["calls"] != nil {

@@ -20,6 +20,7 @@ const (
 
 // replayView is the part of the workbench with the replays that its form has started.
 type replayView struct {
+	Once    string // the idempotency key of the next replays
 	Rows    []replayRow
 	Problem string
 }
@@ -76,6 +77,7 @@ func (q *request) startReplays(v *workbenchView) error {
 			case runcompare.ConcernsOneRun(fault.Of(err)):
 				row.Reason = fault.Of(err).Message
 			default:
+				q.noteOutcome(err)
 				return err
 			}
 		}

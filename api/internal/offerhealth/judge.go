@@ -254,26 +254,39 @@ func (h *check) passesOn(ctx context.Context, t *sellingTenant, agentID string) 
 
 // grantRefuses reports whether the grant's limits leave no room for a run of the offer. Capabilities name
 // an exhausted budget only when it has no room for any agent.
-func (h *check) grantRefuses(ctx context.Context, s Sale) (refuses bool, err error) {
-	g := s.grant
-	if g.Quotas == nil {
-		return false, nil
-	}
+func (h *check) grantRefuses(ctx context.Context, s Sale) (bool, error) {
+	verdict, err := h.GrantRefusal(ctx, s)
+	return verdict != nil, err
+}
 
-	noRuns := g.Quotas.MaxConcurrentRuns != nil && *g.Quotas.MaxConcurrentRuns == 0
-	belowFee := g.MaxRunCost() != nil && quota.NUSD(*g.MaxRunCost()) < int64(s.Offer.At(time.Now()).Terms.Fee)
-	if noRuns || belowFee || g.Budget() == nil {
-		return noRuns || belowFee, nil
+// GrantRefusal returns why the grant's limits leave no room for a run of the offer, or nil.
+func (j *Judge) GrantRefusal(ctx context.Context, s Sale) (verdict *run.Verdict, err error) {
+	g := s.grant
+	switch {
+	case g.Quotas == nil:
+		return nil, nil
+	case g.Quotas.MaxConcurrentRuns != nil && *g.Quotas.MaxConcurrentRuns == 0:
+		return &run.Verdict{Code: run.VerdictGrantLimit, Message: "The grant allows no concurrent runs."}, nil
+	case g.MaxRunCost() != nil && quota.NUSD(*g.MaxRunCost()) < int64(s.Offer.At(time.Now()).Terms.Fee):
+		return &run.Verdict{Code: run.VerdictGrantLimit, Message: "The grant's limit on the cost of a run is below the price."}, nil
+	case g.Budget() == nil:
+		return nil, nil
 	}
 
 	g.Agents = []string{s.Offer.AgentID}
 	p := registry.Peering{ID: s.PeeringID, Exports: []registry.Grant{g}}
-	err = h.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+	err = j.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		exhausted, err := p.ExhaustedBudgets(r, []registry.OfferSummary{*s.Offer}, time.Now())
-		refuses = len(exhausted) > 0
+		if len(exhausted) > 0 {
+			resetsAt := exhausted[0].ResetsAt.UTC().Format(time.RFC3339)
+			verdict = &run.Verdict{
+				Code:    run.VerdictBudgetExhausted,
+				Message: "Another run would exceed the grant's budget, which resets at " + resetsAt + ".",
+			}
+		}
 		return err
 	})
-	return refuses, err
+	return verdict, err
 }
 
 func (h *check) recentFailures(ctx context.Context, key query.Purchase) (*query.Failures, error) {

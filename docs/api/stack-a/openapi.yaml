@@ -4982,6 +4982,10 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
+        - name: brief
+          in: query
+          description: Use the results of recent probes, which are at most 30 seconds old, instead of asking each backend now.
+          schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/Consistency"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
@@ -8899,6 +8903,7 @@ components:
         paused_because: {type: string}
         dropped_events: {type: integer, format: int64, description: "How many events were lost during pauses, because 10,000 deliveries were pending. A put of an active webhook resets it."}
         dropped_since: {type: string, format: date-time, description: When the first of those events was lost.}
+        drops_events: {type: boolean, description: "Present while the webhook is paused and the cluster's upgrade to store version 22 isn't final. Its events are then lost, and not counted."}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}

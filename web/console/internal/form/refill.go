@@ -1,7 +1,9 @@
 package form
 
 import (
+	"cmp"
 	"html"
+	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
@@ -16,21 +18,24 @@ var (
 	notRefilled = regexp.MustCompile(` type="(hidden|checkbox|file|password)"| data-keep| readonly`)
 )
 
-// Refill returns a finished page with the values that were sent in the fields of its forms for an action.
-// It leaves alone a form with data-edits="unsaved", whose handler has filled in the fields.
-func Refill(page []byte, action string, sent url.Values) []byte {
+// Refill returns a finished page with the values that were sent in the fields of its forms for a method and
+// an action. Anybody can write a link, so the values of a GET never reach a form that changes something.
+// Refill leaves alone a form with data-edits="unsaved", whose handler has filled in the fields.
+func Refill(page []byte, method, action string, sent url.Values) []byte {
 	inForm := false
 
 	return formOrField.ReplaceAllFunc(page, func(match []byte) []byte {
 		tag, content, _ := strings.Cut(string(match), ">")
 		if strings.HasPrefix(tag, "<form") || tag == "</form" {
 			target, err := url.Parse(attribute(tag, "action"))
-			inForm = err == nil && target.Path == action && attribute(tag, "data-edits") != "unsaved"
+			sameMethod := strings.EqualFold(cmp.Or(attribute(tag, "method"), http.MethodGet), method)
+			inForm = err == nil && sameMethod && target.Path == action && attribute(tag, "data-edits") != "unsaved"
 			return match
 		}
 
 		name := attribute(tag, "name")
-		belongs := inForm || attribute(tag, "form") != ""
+		attached := method == http.MethodPost && attribute(tag, "form") != "" // only POST forms have such fields
+		belongs := inForm || attached
 		if !belongs || !sent.Has(name) || notRefilled.MatchString(tag) {
 			return match
 		}

@@ -1,6 +1,7 @@
 package form_test
 
 import (
+	"fmt"
 	"net/url"
 	"testing"
 
@@ -38,7 +39,24 @@ func TestRefill(t *testing.T) {
 		`<select name="c"><option>x</option><option value="y" selected>why</option></select>` + secrets + `</form>` + other
 
 	sent := url.Values{"a": {`">$1`}, "b": {"</textarea>"}, "c": {"y"}, "key": {"secret"}}
-	if got := string(form.Refill([]byte(page), "/a", sent)); got != want {
+	if got := string(form.Refill([]byte(page), "GET", "/a", sent)); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+// A link's values reach no form that changes something, and a POST's reach no search.
+func TestRefill_KeepsMethodsApart(t *testing.T) {
+	const page = `<form method="get" action="/a"><input name="a"%s></form>` +
+		`<form id="f" method="post" action="/a"><input name="a"%s></form><input form="f" name="a"%s>`
+	const filled = ` value="x"`
+
+	for method, want := range map[string]string{
+		"GET":  fmt.Sprintf(page, filled, "", ""),
+		"POST": fmt.Sprintf(page, "", filled, filled),
+	} {
+		got := form.Refill(fmt.Appendf(nil, page, "", "", ""), method, "/a", url.Values{"a": {"x"}})
+		if string(got) != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", method, got, want)
+		}
 	}
 }
