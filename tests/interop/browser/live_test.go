@@ -16,10 +16,14 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// hurry makes the pages refresh themselves four times a second.
+// hurry makes the pages refresh themselves four times a second, and not at all while the address ends in #held.
 func (b *tab) hurry() {
 	b.t.Helper()
-	const script = `(real => { window.setTimeout = (f, ms) => real(f, ms >= 2000 ? 250 : ms); })(setTimeout.bind(window))`
+	const script = `(real => { window.setTimeout = (f, ms) => real(f, ms >= 2000 ? 250 : ms); })(setTimeout.bind(window));
+		(real => { window.fetch = async (address, options) => {
+			while (location.hash === "#held" && !options?.method) await new Promise(resolve => setTimeout(resolve, 20));
+			return real(address, options);
+		}; })(fetch.bind(window))`
 	_, err := chromedp.Run(b.ctx, func(ctx context.Context, target *chromedp.Target) (any, error) {
 		return cdp.Call(ctx, target, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: script})
 	})
@@ -193,14 +197,14 @@ func (b *tab) leave() {
 	eval[bool](b, `[...document.querySelectorAll("[data-edits]")].every(e => delete e.dataset.edits)`)
 }
 
-// disturb focuses the last control of the page's live parts, and types into the fields. From then on each live
+// disturb focuses the chosen control, or else the last of the live parts, and types into the fields. Then each live
 // part arrives with a notice and a look-alike of the control before its content, as if there were a new item.
 const disturb = `(() => {
 	const visible = selector => [...document.querySelectorAll(selector)].filter(e => e.checkVisibility());
 	window.typed = visible("main :is(textarea, input:not([type]), input[type=search]):not([readonly])");
 	for (const field of typed) field.value = "typed";
 
-	window.control = visible("[data-live] form button").at(-1) ?? visible("[data-live] :is(a, button)").at(-1) ?? visible("main :is(a, button)").at(-1);
+	window.control = window.chosen ?? visible("[data-live] form button").at(-1) ?? visible("[data-live] :is(a, button)").at(-1) ?? visible("main :is(a, button)").at(-1);
 	control.scrollIntoView({block: "center"});
 	control.focus();
 	window.meaning = () => [control.form?.getAttribute("action"), control.getAttribute("href"), control.value, control.textContent].join();
@@ -223,12 +227,31 @@ func (c *console) checkRefresh(path string, change func()) bool {
 		return false
 	}
 
+	c.checkSteady(path, func() {
+		change()
+		c.text(".intruder")
+		eval[bool](c.tab, `document.querySelector(".intruder").classList.toggle("seen")`)
+		c.await(`!document.querySelector(".seen")`) // a further refresh has the change for sure
+	})
+	return true
+}
+
+// checkPoll lets a page that was held at #held poll to its end, which must disturb no control.
+func (c *console) checkPoll(path string) {
+	c.t.Helper()
+	c.await(`document.querySelector("[data-poll]") !== null`)
+	c.checkSteady(path, func() {
+		eval[bool](c.tab, `history.replaceState(null, "", location.pathname + location.search), true`)
+		c.await(`!document.querySelector("[data-poll]")`)
+	})
+}
+
+// checkSteady checks that the focused control and the typed text stay while update changes the open page.
+func (c *console) checkSteady(path string, update func()) {
+	c.t.Helper()
 	meaning := eval[string](c.tab, disturb)
 	was := c.centre("control")
-	change()
-	c.text(".intruder")
-	eval[bool](c.tab, `document.querySelector(".intruder").classList.toggle("seen")`)
-	c.await(`!document.querySelector(".seen")`) // a further refresh has the change for sure
+	update()
 
 	if now := c.centre("control"); max(now.X-was.X, was.X-now.X, now.Y-was.Y, was.Y-now.Y) > 1 {
 		c.t.Errorf("%s: got the control %s at %v, want it at %v", path, meaning, now, was)
@@ -242,7 +265,52 @@ func (c *console) checkRefresh(path string, change func()) bool {
 
 	eval[bool](c.tab, `[...document.querySelectorAll("[data-refresh]")].every(e => delete e.dataset.refresh)`)
 	c.leave()
-	return true
+}
+
+// An agent's chat follows a stream, and its replays are polled. TestConsole_HidesNothing has the searches,
+// which poll only in a long history.
+func TestConsole_WorkbenchStaysInPlace(t *testing.T) {
+	c := openConsole(t)
+	c.hurry()
+	c.Complete(t, "hello", nil)
+
+	c.open("agents/" + c.Agent + "#held")
+	c.click("[value=replay]")
+	eval[bool](c.tab, `(window.chosen = document.querySelector("[value=replay]")) !== null`) // a row's link gets its text later
+	c.checkPoll("the replays")
+
+	call := c.awaitCall(t, c.Create(t, `/call tool.echo {"usd":5}`,
+		members(t, `{"conversation":{"id":"workbench-steady"},"tooling":{"require_approval":["tool.echo"]}}`)))
+	c.open("agents/" + c.Agent + "?chat=workbench-steady")
+	c.text("#chat [data-follow]")
+	c.checkSteady("the chat", func() {
+		c.Want(t, 200, "POST", "/v1/runs/"+call.runID+"/calls/"+call.id+":resolve", `{"resolve":{"decision":"approve"}}`)
+		c.text(`#chat .outcome [data-status="completed"]`)
+	})
+}
+
+// An edit that the tool's schema refuses stays through a refresh.
+func TestConsole_EditSurvivesSchemaError(t *testing.T) {
+	c := openConsole(t)
+	c.hurry()
+	c.refused("400")
+	c.Want(t, 201, "PUT", "/v1/agents/agt_notes", `{"agent":{"model_ref":"tier:fast","tool_ids":["tool.kv.put"]}}`)
+	notes := *c.Tenant
+	notes.Agent = "agt_notes"
+	call := c.awaitCall(t, notes.Create(t, `/call tool.kv.put {"key":"a","value":"500"}`,
+		members(t, `{"tooling":{"require_approval":["tool.kv.put"]}}`)))
+
+	const edit = `{"key": 7, "value": "50"}`
+	c.open("calls")
+	c.fill(call.card()+" [name=input]", edit)
+	c.click(call.card() + " [value=approve]")
+	c.await(`[...document.querySelectorAll("[role=alert]")].some(e => e.innerText.includes("key"))`)
+
+	c.awaitRefresh(t)
+	if got := c.value(call.card() + " [name=input]"); got != edit {
+		t.Errorf("got %q, want the edit %q", got, edit)
+	}
+	c.leave()
 }
 
 // members decodes further members of a run's request.

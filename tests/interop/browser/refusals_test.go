@@ -85,7 +85,20 @@ func (c *console) checkDoubleClick(name, form string) {
 	}
 }
 
-// checkRefusal sends a form with invalid values. A few forms, such as a search, take any text.
+// takesAnyValue has the forms in which spoil finds nothing to get refused, each with the reason.
+var takesAnyValue = map[string]string{
+	"/console/audit Filter":                           "a filter that matches nothing",
+	"/console/catalog Search":                         "a search that finds nothing",
+	"/console/tenants/tnt_demo#keys Filter":           "a filter that matches nothing",
+	"/console/issuers/work/try Try the saved version": "a bad token is a result of the try",
+	"/console/models/builtin%2Fecho-1/try Try":        "any text is a prompt",
+	"/console/policies/pol_default/try Try":           "any text is a sample",
+	"/console/peerings/prg/statements Show month":     "any month can be shown",
+	"/console/peers/compare Compare":                  "it has only choices",
+	"/console/runs/new Continue to the new run":       "it only fills in another form",
+}
+
+// checkRefusal sends a form with invalid values.
 func (c *console) checkRefusal(name, form string) {
 	c.t.Helper()
 	typed := eval[[]string](c.tab, `spoil(`+form+`)`)
@@ -94,7 +107,9 @@ func (c *console) checkRefusal(name, form string) {
 		(form => form.requestSubmit(buttonOf(form)) || true)(`+form+`)`)
 	c.await(answered)
 	if len(c.reported()) == failed {
-		c.t.Logf("%s takes any value", name)
+		if takesAnyValue[name] == "" {
+			c.t.Errorf("%q: got no refusal, want one, or a reason in takesAnyValue", name)
+		}
 		return
 	}
 

@@ -144,11 +144,43 @@ func (o owned) warnings(t *testing.T) {
 		company{Tenant: o.Tenant}.await(t, "/v1/admin/cluster", text)
 	}
 
+	o.lacksPlatformWarnings(t, "nightly", "hosted")
+
 	o.open("cluster")
 	for _, notice := range eval[[]string](o.tab, `[...document.querySelectorAll("main .notice")].map(e => e.firstChild.data.trim())`) {
 		everywhere(notice)
 	}
 	o.Root.Want(t, 204, "DELETE", "/v1/admin/backends/hosted", nil)
+}
+
+// lacksPlatformWarnings checks that a tenant's administrator and its member are told none of the names.
+func (o owned) lacksPlatformWarnings(t *testing.T, names ...string) {
+	for _, role := range []string{"tenant_admin", "tenant_member"} {
+		reader := o.Issue(t, "usr_"+role, []string{role}, nil)
+		page := reader.As("").Do(t, "GET", "/console/", nil, "Cookie", cookie(t, reader))
+		if role == "tenant_admin" && !strings.Contains(string(page.Body), "Overview") {
+			t.Errorf("got %s, want the overview", page.Body)
+		}
+
+		env := []string{"HOME=" + t.TempDir(), "AGENTOS_API_URL=" + o.base, "AGENTOS_KEY_FILE=" + file(t, "key", reader.Key)}
+		status := harness.Command(t, soon, t.TempDir(), env, suite.Binary(t), "status")
+		if status.Code != 0 {
+			t.Errorf("status as %s: got %+v, want exit code 0", role, status)
+		}
+
+		shown := string(page.Body) + status.Stdout + status.Stderr
+		for _, name := range names {
+			if strings.Contains(shown, name) {
+				t.Errorf("%s: got %q in %s, want none of the platform's warnings", role, name, shown)
+			}
+		}
+	}
+}
+
+// download returns the body of a page of the console.
+func download(t *testing.T, reader *harness.Client, path string) string {
+	t.Helper()
+	return string(reader.As("").Want(t, 200, "GET", "/console/"+path, nil, "Cookie", cookie(t, reader)).Body)
 }
 
 // runCopied runs the command that the page of a backup target offers, in a directory.
@@ -162,6 +194,7 @@ func (o owned) runCopied(t *testing.T, directory string) {
 
 func (o owned) audit(t *testing.T) {
 	o.open("policies/new")
+	o.has("main", "Case matters")
 	o.enter("id", "pol_mine")
 	o.follow("Save")
 	o.confirm("[value=default]")
@@ -178,15 +211,42 @@ func (o owned) audit(t *testing.T) {
 	o.follow("Verify the log")
 	o.has("[role=status].notice", "of the platform", "intact")
 	o.review("audit-platform", false)
+
+	other := harness.NewTenant(t, o.Root, nil)
+	other.Want(t, 201, "PUT", "/v1/agents/agt_theirs", `{"agent":{"model_ref":"tier:fast"}}`)
+	o.reloadUntil("audit?log="+other.ID, "agt_theirs")
+	o.has("main", "log of the tenant "+other.ID)
+	o.lacks("main table", "pol_mine")
+
+	for _, log := range []string{"platform", o.ID} {
+		page := download(t, other.Client, "audit?log="+log)
+		if !strings.Contains(page, "agt_theirs") || strings.Contains(page, "nightly") || strings.Contains(page, "pol_mine") {
+			t.Errorf("the log %s as a tenant's administrator: got %s, want only the own tenant's", log, page)
+		}
+	}
 }
 
 func (o owned) usage(t *testing.T) {
 	other := harness.NewTenant(t, o.Root, nil)
-	other.Complete(t, "hello", nil)
+	o.Root.Want(t, 200, "PUT", "/v1/admin/prices", `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1},
+		"models":{"builtin/echo-1":{"input_usd_per_million":10000,"output_usd_per_million":10000}}}}`) // a cent per token
+	spent, _ := other.Complete(t, "hello", nil)
+	cost, _ := spent.At("run.usage.cost_usd").(float64)
+	if cost == 0 {
+		t.Errorf("got %s, want a run with a cost", spent.Body)
+	}
+	o.Root.Want(t, 200, "PUT", "/v1/admin/prices", `{"prices":{"default":{"input_usd_per_million":0,"output_usd_per_million":0}}}`)
+
 	o.reloadUntil("usage?tenant="+other.ID, other.Agent)
 	o.has(".head", "the tenant "+other.ID)
 	o.review("usage-of-tenant", false)
 	other.Want(t, 404, "GET", "/v1/usage?tenant_id="+o.ID, nil)
+
+	o.has(".facts", fmt.Sprintf("$%.2f", cost))
+	got, want := download(t, o.Client, "usage.csv?tenant="+other.ID), download(t, other.Client, "usage.csv")
+	if got != want || !strings.Contains(got, fmt.Sprint(cost)) {
+		t.Errorf("got the file %q, want the other tenant's %q, with the cost %v", got, want, cost)
+	}
 
 	o.enter("month", "2020-11")
 	name := eval[string](o.tab, `(button => {
@@ -213,9 +273,11 @@ func (o owned) conversations(t *testing.T) {
 		o.Create(t, "/say cap, blue", nil)
 	}
 
-	o.open("conversations")
+	o.open("conversations#held")
+	o.checkPoll("conversations")
 	o.has("main table", "early")
-	o.open("runs?search=" + url.QueryEscape(`"blue cap"`))
+	o.open("runs?search=" + url.QueryEscape(`"blue cap"`) + "#held")
+	o.checkPoll("a search")
 	o.awaitCount("table.runs tbody tr", 1)
 }
 
