@@ -40,7 +40,8 @@ func (i *inspector) describe(f *File) error {
 	isUTF8 := i.isUTF8()
 	charset := textfile.Effective(i.charset, isUTF8)
 	isOverridden := strings.HasPrefix(string(i.head), "\ufeff") || i.isWide()
-	isOutdated := i.inMarkup && isUTF8 // an editor has converted the file
+	hasShifts := charset == "iso-2022-jp" && i.escapes // its bytes are all valid in UTF-8
+	isOutdated := i.inMarkup && isUTF8 && !hasShifts   // an editor has converted the file
 	if isOverridden || isOutdated {
 		charset = ""
 	}

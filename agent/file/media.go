@@ -33,6 +33,7 @@ type inspector struct {
 	rest     []byte // the beginning of a character at the end of the last piece
 	binary   bool   // the bytes can't be a text in UTF-8
 	controls bool   // they can't be one in a legacy charset either
+	escapes  bool   // they have ESC, with which ISO-2022-JP leaves ASCII
 
 	charset   string // as it is declared
 	inMarkup  bool   // the content declares the charset
@@ -53,6 +54,7 @@ func (i *inspector) add(piece []byte) {
 	}
 
 	i.controls = i.controls || hasControls(piece)
+	i.escapes = i.escapes || bytes.IndexByte(piece, '\x1b') >= 0
 	if !i.binary {
 		i.checkUTF8(piece)
 	}

@@ -223,3 +223,24 @@ func TestSchedule_ClockWasAhead(t *testing.T) {
 		}
 	})
 }
+
+// TestSchedule_StoredAmbiguousDays checks that a stored line which a put refuses still fires when either day field matches.
+func TestSchedule_StoredAmbiguousDays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := new(runs)
+		begin(t, r, schedule.Schedule{}) // on Saturday, 1 January 2000
+		if err := r.service.StoreCron(t.Context(), by, "sch_a", "0 9 1-7 * */7"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * 24 * time.Hour)
+		synctest.Wait()
+
+		var got string
+		for _, at := range r.at {
+			got += at.UTC().Format("2T15 ")
+		}
+		if want := "1T09 2T09 3T09 4T09 5T09 6T09 7T09 9T09 "; got != want {
+			t.Errorf("got the days and hours %s, want %s", got, want)
+		}
+	})
+}

@@ -47,3 +47,29 @@ func TestCut_LargeResponses(t *testing.T) {
 		t.Errorf("4,000 rows: got %d bytes (%.150s), want %d (%.150s)", len(got), got, len(want), want)
 	}
 }
+
+// TestReadOutput_Encodings checks that invalid text gets a notice, unless the limit of 1 MiB has divided a character.
+func TestReadOutput_Encodings(t *testing.T) {
+	const notice, many = "its encoding is unknown", 600_000
+	for _, c := range []struct{ charset, body, want string }{
+		{"shift_jis", "\x93\xfa\x96\x7b", "日本"},
+		{"shift_jis", "\x93\xfa\x96", notice},
+		{"shift_jis", "\x93\xfa\xff\xffa", notice},
+		{"", "o\x00k\x00", notice},
+		{"", "\xff\xfeo\x00\xfd\xff", "o\ufffd"},
+		{"shift_jis", "a" + strings.Repeat("\x93\xfa", many), "a日日"},
+		{"shift_jis", "\xff" + strings.Repeat("\x93\xfa", many), notice},
+		{"windows-1250", "ab" + strings.Repeat("注", many), "ab注注"},
+		{"", "\xff\xfe" + strings.Repeat("\x34\xd8\x1e\xdd", many), "𝄞𝄞"},
+	} {
+		response := &http.Response{
+			StatusCode: http.StatusOK,
+			Header:     http.Header{"Content-Type": {`text/plain; charset="` + c.charset + `"`}},
+			Body:       io.NopCloser(strings.NewReader(c.body)),
+		}
+		got, err := tool.ReadOutput(t.Context(), httptest.NewRequest(http.MethodGet, "/", nil), response)
+		if err != nil || !strings.Contains(string(got), c.want) {
+			t.Errorf("%.20q as %q: got %.100s and %v, want %s", c.body, c.charset, got, err, c.want)
+		}
+	}
+}

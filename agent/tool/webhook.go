@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -181,9 +182,8 @@ func ReadOutput(ctx context.Context, request *http.Request, response *http.Respo
 			refusal = refusal.With(payload.DetailCause, payload.CauseInput)
 		}
 		return nil, refusal.With("status", status)
-	case !isText: // the call has had its effect, so it must not fail and be repeated
-		return payload.AppendString(nil, "The call succeeded, but its response can't be shown, because its encoding is unknown. "+
-			"The server must send UTF-8, or declare the right charset in Content-Type."), nil
+	case !isText:
+		return payload.AppendString(nil, textfile.UnreadableOutput), nil
 	case len(bytes.TrimSpace(body)) == 0:
 		return json.RawMessage("null"), nil
 	case rawjson.Valid(body):
@@ -200,16 +200,22 @@ func decodeBody(body []byte, contentType string) (text []byte, isValid bool) {
 		charset = textfile.MarkupCharset(body)
 	}
 
+	candidates := [][]byte{body}
 	if len(body) == maxResponse { // the limit may have divided a character
-		for range utf8.UTFMax - 1 {
-			if !utf8.Valid(body) {
-				body = body[:len(body)-1]
-			}
+		for cut := 1; cut < utf8.UTFMax; cut++ {
+			candidates = append(candidates, body[:len(body)-cut])
 		}
 	}
 
-	text = textfile.Convert(body, textfile.UnlessUTF8(body, charset))
-	return text, utf8.Valid(text)
+	whole := candidates[max(0, slices.IndexFunc(candidates, utf8.Valid))]
+	charset = textfile.UnlessUTF8(whole, charset)
+	for _, content := range candidates {
+		text, err := textfile.DecodeAs(content, charset)
+		if err == nil {
+			return text, true
+		}
+	}
+	return textfile.Convert(body, charset), false
 }
 
 // rejectsInput reports whether a status is about a call's arguments. Other statuses are about what

@@ -80,3 +80,22 @@ func TestClusterSecrets_allPages(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupTargetsGet_Versioned(t *testing.T) {
+	for answer, want := range map[string]bool{"true": true, "false": false} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, `{"backup_target": {"last_backup": {"name": "a.backup", "versioned": `+answer+`}}}`)
+		}))
+		t.Cleanup(node.Close)
+
+		a := testApp()
+		var out strings.Builder
+		a.Out, a.Err = &out, &out
+		code := a.Run(t.Context(), []string{"backup", "targets", "get", "offsite", "--api-url", node.URL, "--key-file", someKey(t)})
+
+		hasRow := strings.Contains(out.String(), "expired backups remain as old versions")
+		if code != cli.ExitOK || hasRow != want {
+			t.Errorf("got exit code %d and %s, want the row: %t", code, out.String(), want)
+		}
+	}
+}

@@ -30,6 +30,10 @@ func (d trial) priceLists(t *testing.T) {
 	put(0, `{"gpt-4o": {`+public+`}}`, "lack a token price for input or output: gpt-4o", "!openai/gpt-4o")
 	put(0, `{"echo-1": {"litellm_provider": "Builtin", "input_cost_per_token": 0, "output_cost_per_token": 0}}`, "is not used")
 	put(2, "modles: {builtin/echo-1: "+both+"}", "modles")
+	put(2, "defaults: "+both, "did you mean default?")
+	put(0, "Default: "+both, "!Default", "3000")
+	put(0, "Models: {builtin/echo-1: "+both+"}", "builtin/echo-1")
+	put(0, "own/v1.model: "+both, "own/v1.model")
 
 	put(0, before, "!warning")
 }

@@ -4,12 +4,18 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
+
+// UnreadableOutput replaces the output of a successful tool call that isn't a text. The call has had
+// its effect, so it must not fail and be repeated.
+const UnreadableOutput = "The call succeeded, but its output can't be shown, because its encoding is unknown or it contains NUL. " +
+	"The tool must return text in UTF-8, or declare the right encoding with a byte order mark or the charset of Content-Type."
 
 // An EncodingError reports the first line of a text that isn't in the expected encoding.
 type EncodingError struct {
@@ -60,7 +66,12 @@ func DecodeAs(content []byte, charset string) ([]byte, error) {
 	text := Convert(content, charset)
 
 	isConverted := !bytes.HasSuffix(content, text)
-	if err := check(text, isConverted); err != nil {
+	checked := text
+	if isWide(content, charset) {
+		checked = Convert(withoutReplacements(content), charset)
+	}
+
+	if err := check(checked, isConverted); err != nil {
 		err.Charset = charset
 		return nil, err
 	}
@@ -89,31 +100,21 @@ func check(text []byte, isConverted bool) *EncodingError {
 	return nil
 }
 
-// A Checker finds out whether content that arrives in pieces is a text in a charset other than UTF-8.
-type Checker struct {
-	converter *transform.Writer
-	output    checkedOutput
+// isWide reports whether a content that begins with head is read as UTF-16.
+func isWide(head []byte, charset string) bool {
+	hasMark := bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff"))
+	isDeclared := strings.HasPrefix(Name(charset), "utf-16") && !bytes.HasPrefix(head, []byte("\ufeff"))
+	return hasMark || isDeclared
 }
 
-// NewChecker returns a Checker for a charset, or for the byte order mark of UTF-16 if charset is "".
-func NewChecker(charset string) *Checker {
-	c := new(Checker)
-	c.converter = transform.NewWriter(&c.output, decoder(charset))
-	return c
-}
-
-// Add checks the next piece.
-func (c *Checker) Add(piece []byte) {
-	_, _ = c.converter.Write(piece) // checkedOutput never fails
-}
-
-// Finish reports whether the pieces are a valid text.
-func (c *Checker) Finish() bool { return c.converter.Close() == nil && !c.output.isInvalid }
-
-// checkedOutput receives whole characters from a decoder.
-type checkedOutput struct{ isInvalid bool }
-
-func (o *checkedOutput) Write(text []byte) (int, error) {
-	o.isInvalid = o.isInvalid || check(text, true) != nil
-	return len(text), nil
+// withoutReplacements returns a copy of UTF-16, in either byte order, with another character for each
+// U+FFFD. Its conversion then has U+FFFD only for an unpaired surrogate or an odd length.
+func withoutReplacements(content []byte) []byte {
+	content = bytes.Clone(content)
+	for i := 0; i+1 < len(content); i += 2 {
+		if unit := string(content[i : i+2]); unit == "\xfd\xff" || unit == "\xff\xfd" {
+			copy(content[i:], "??")
+		}
+	}
+	return content
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -79,5 +80,34 @@ func TestCheck(t *testing.T) {
 	}
 	if err := textfile.Check([]byte("a\nf\xfcr\nb")); err == nil || !strings.HasPrefix(err.Error(), "line 2 ") {
 		t.Errorf("a legacy encoding: %v", err)
+	}
+}
+
+// TestDecode_UTF16 checks that only an odd length or an unpaired surrogate is invalid, in pieces of any size.
+func TestDecode_UTF16(t *testing.T) {
+	const text = "a\ufffd\ufdff𝄞\ufffd"
+	for charset, order := range map[string]binary.AppendByteOrder{"utf-16le": binary.LittleEndian, "utf-16be": binary.BigEndian} {
+		valid, pair := utf16Of(order, text), utf16Of(order, "𝄞")
+		high, low := pair[:2], pair[2:]
+
+		for _, content := range []string{valid, valid + "a", valid + high, low + valid, high + valid[2:], low + high} {
+			for declared, mark := range map[string]string{charset: "", "": utf16Of(order, "\ufeff")} {
+				raw, want := []byte(mark+content), content == valid
+				got, err := textfile.DecodeAs(raw, declared)
+				if (err == nil) != want || (string(got) == text) != want {
+					t.Errorf("%q as %q: got %q and %v, want valid: %t", raw, declared, got, err, want)
+				}
+
+				for size := 1; size <= len(raw); size++ {
+					checker := textfile.NewChecker(declared)
+					for piece := range slices.Chunk(raw, size) {
+						checker.Add(piece)
+					}
+					if checker.Finish() != want {
+						t.Errorf("%q as %q in pieces of %d: want valid: %t", raw, declared, size, want)
+					}
+				}
+			}
+		}
 	}
 }

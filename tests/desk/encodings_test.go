@@ -1,6 +1,8 @@
 package desk_test
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +15,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -110,19 +113,22 @@ func (k fileKind) read(r *repository, content, flags string) string {
 }
 
 // TestEncodings checks that each file gives the result of its UTF-8 form, or a refusal that names the encoding.
+// The short form tries each encoding with one kind of file, and the long form with every kind.
 func TestEncodings(t *testing.T) {
 	t.Parallel()
 	cluster := harness.NewCluster(t, suite.Binary(t), &starter, 1)
 
-	for name, kind := range fileKinds {
+	for turn, name := range slices.Sorted(maps.Keys(fileKinds)) {
 		t.Run(name, func(t *testing.T) {
 			r := newRepository(t, cluster)
 			r.write("admin", cluster.AdminKey(t))
 			r.Want(t, 201, "PUT", "/v1/agents/agt_echo", `{"agent":{"model_ref":"builtin/echo-1"}}`)
 
 			results := map[string]string{} // of the UTF-8 forms
-			for _, saved := range savedTexts {
-				checkEncoding(r, kind, saved, results)
+			for i, saved := range savedTexts {
+				if form.Long() || i%len(fileKinds) == turn {
+					checkEncoding(r, fileKinds[name], saved, results)
+				}
 			}
 		})
 	}

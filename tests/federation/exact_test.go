@@ -177,6 +177,13 @@ func (w *exactWorld) checkTools(t *testing.T, samples []exactSample) {
 		t.Errorf("got the kinds %v, want %v", got, want)
 	}
 
+	// Agents that use protobuf send 42.0 for 42.
+	w.seller.Want(t, 201, "PUT", "/v1/agents/agt_count", `{"agent":{"only_tool":"tool.a2a_new","input_schema":{"type":"object"},`+
+		`"output_schema":{"type":"object","required":["count"],"properties":{"count":{"type":"integer"}}}}}`)
+	mentions(t, jsonText(outputOf(t, w.seller.Client, "agt_count", `{"count":42.0}`)), "42.0")
+	fraction := await(t, w.seller.Client, w.seller.Ask(t, "agt_count", `{"count":42.5}`), final)
+	mentions(t, jsonText(fraction.At("run.error")), "output_schema")
+
 	agentID := w.putRelay(t, "orders", "rest", at(w.echo.URL, `,"operations":[{"name":"get","description":"Gets.","method":"GET",`+
 		`"path":"/orders/{id}{?share}","input_schema":{"type":"object","properties":{"id":{"type":"integer"},"share":{"type":"number"}}}}]`))
 	output := outputOf(t, w.seller.Client, agentID, `{"id":18446744073709551615,"share":0.10000000000000000001}`)

@@ -237,3 +237,30 @@ func TestClient_Numbers(t *testing.T) {
 		}
 	}
 }
+
+// urlRecorder is a responder that records the latest URL.
+type urlRecorder struct {
+	responder
+	url string
+}
+
+func (r *urlRecorder) Do(request *http.Request) (*http.Response, error) {
+	r.url = request.URL.String()
+	return r.responder.Do(request)
+}
+
+// TestClient_ListenAddress checks that a call goes to the configured host if the card names a listen address.
+func TestClient_ListenAddress(t *testing.T) {
+	recorder := &urlRecorder{responder: func(string) (int, string) { return 200, `{"jsonrpc":"2.0","id":"1","result":` + newTask + "}" }}
+	o := optionsOf(nil)
+	o.Client = recorder
+
+	card, err := a2a.DecodeCard([]byte(`{"name":"A","supportedInterfaces":[`+
+		`{"url":"http://0.0.0.0:8001/invoke","protocolBinding":"JSONRPC","protocolVersion":"1.0"}]}`), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a2a.New(o, card).Get(t.Context(), "t"); err != nil || recorder.url != home+"/invoke" {
+		t.Errorf("got %v at %s, want a call of %s/invoke", err, recorder.url, home)
+	}
+}

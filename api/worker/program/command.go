@@ -13,9 +13,11 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	"unicode/utf8"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // Limits of what is read from a program, in bytes.
@@ -54,7 +56,6 @@ func Each(words []string) func(context.Context, client.FetchedCall) (json.RawMes
 			return nil, &client.CallError{Code: "dependency_unavailable", Message: fmt.Sprintf("The program could not be started: %v", err)}
 		}
 		err := cmd.Wait()
-		text := strings.TrimSpace(strings.ToValidUTF8(string(output.b), "\uFFFD"))
 		switch exit, ended := errors.AsType[*exec.ExitError](err); {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -64,13 +65,24 @@ func Each(words []string) func(context.Context, client.FetchedCall) (json.RawMes
 			return nil, &client.CallError{Code: "outcome_unknown", Message: failure.say(fmt.Sprintf("The program was stopped: %v.", err))}
 		case output.cut:
 			return nil, &client.CallError{Message: fmt.Sprintf("The program's output exceeds %d bytes.", maxOutput)}
-		case text == "":
-			return json.RawMessage("null"), nil
-		case json.Valid([]byte(text)):
-			return json.RawMessage(text), nil
 		}
-		return json.Marshal(text)
+		return decodeOutput(output.b)
 	}
+}
+
+// decodeOutput returns the output of a call, given all that its program has printed.
+func decodeOutput(printed []byte) (json.RawMessage, error) {
+	text, notText := textfile.Decode(printed)
+	text = bytes.TrimSpace(text)
+	switch {
+	case notText != nil:
+		text = []byte(textfile.UnreadableOutput)
+	case len(text) == 0:
+		return json.RawMessage("null"), nil
+	case json.Valid(text):
+		return text, nil
+	}
+	return json.Marshal(string(text))
 }
 
 // limited keeps the beginning of what is written to it.
@@ -101,6 +113,9 @@ func (t *tail) Write(p []byte) (int, error) {
 	defer t.mu.Unlock()
 	t.b = append(t.b, p...)
 	if over := len(t.b) - t.most; over > 0 {
+		for rest := utf8.UTFMax - 1; rest > 0 && !utf8.RuneStart(t.b[over]); rest-- { // of a divided character
+			over++
+		}
 		t.b = append(t.b[:0], t.b[over:]...)
 	}
 	return len(p), nil
@@ -110,11 +125,12 @@ func (t *tail) Write(p []byte) (int, error) {
 func (t *tail) say(what string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := strings.TrimSpace(strings.ToValidUTF8(string(t.b), ""))
-	if text == "" {
-		return what
+
+	text, err := textfile.Decode(t.b)
+	if err != nil {
+		return fmt.Sprintf("%s Its message has an unknown encoding: %+q", what, t.b)
 	}
-	return what + " " + text
+	return strings.TrimSpace(what + " " + strings.TrimSpace(string(text)))
 }
 
 // Words splits a command line into the program and its arguments. It knows quotes and backslashes, as a shell does, and nothing else: no

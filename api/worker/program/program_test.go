@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/worker/program"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 func TestWords(t *testing.T) {
@@ -61,5 +62,32 @@ func TestEach(t *testing.T) {
 	}
 	if _, err := program.Each([]string{"no-such-program"})(t.Context(), client.FetchedCall{}); err == nil {
 		t.Error("a program that isn't there")
+	}
+}
+
+// TestEach_Exact checks that digits and letters pass a program unchanged, and that no encoding is misread.
+func TestEach_Exact(t *testing.T) {
+	t.Parallel()
+	const input = `{"id":18446744073709551615123,"share":0.10000000000000000001,"words":"Gdańsk товар 注文 𝄞 <&>"}`
+	const notice = `"` + textfile.UnreadableOutput + `"`
+
+	for script, want := range map[string]string{
+		"cat":                                                  input,
+		`printf '\357\273\277'; cat`:                           input,
+		`printf '\377\376D\001\r\000\n\000'`:                   `"ń"`,
+		`printf '\376\377\0004\0002'`:                          "42",
+		`printf 'Gda\361sk'`:                                   notice,
+		`printf 'o\000k\000'`:                                  notice,
+		`printf 'ok\346\263'`:                                  notice,
+		`printf 'Gda\361sk' >&2; exit 1`:                       `unknown encoding: "Gda\xf1sk"`,
+		`printf '\377\376D\001' >&2; exit 1`:                   "code 1. ń",
+		"printf " + strings.Repeat("注", 1000) + " >&2; exit 1": "code 1. " + strings.Repeat("注", 682),
+	} {
+		output, err := program.Each([]string{"sh", "-c", script})(t.Context(), client.FetchedCall{Input: json.RawMessage(input)})
+		failure, isFailure := errors.AsType[*client.CallError](err)
+		isExpectedFailure := isFailure && strings.HasSuffix(failure.Message, want)
+		if string(output) != want && !isExpectedFailure {
+			t.Errorf("%.50s: got %s and %v, want %s", script, output, err, want)
+		}
 	}
 }

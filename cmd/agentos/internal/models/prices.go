@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -94,13 +95,16 @@ func readPrices(a *cli.App, file string) (list priceFile, err error) {
 }
 
 // bareEntries returns the entries of a file that has nothing else, as LiteLLM's list does, or nil.
+// A name that resembles a field of priceFile stands for that field.
 func bareEntries(raw []byte) (entries map[string]json.RawMessage) {
 	if json.Unmarshal(raw, &entries) != nil && objectfile.Decode(raw, "", &entries) != nil {
 		return nil
 	}
 
-	for _, field := range []string{"prices", "models", "default", "as_of"} {
-		if entries[field] != nil {
+	fields := []string{"prices", "models", "default", "as_of"}
+	for name := range entries {
+		name = strings.ReplaceAll(name, ".", "/") // a model's name is not a path of fields
+		if strictjson.Nearest(name, fields) != "" {
 			return nil
 		}
 	}

@@ -54,6 +54,9 @@ func readJSON(name string, v any) error {
 		return nil
 	}
 	if err == nil {
+		err = textfile.Check(raw)
+	}
+	if err == nil {
 		err = json.Unmarshal(raw, v)
 	}
 	if err != nil {
