@@ -1,4 +1,4 @@
-# What people do with this tree. `up`, `test` and `test-all` need Go 1.26 or later, and make: tests that need more, such as the git history,
+# What people do with this tree. `up`, `test` and `test-all` need Go 1.27 or later, and make: tests that need more, such as the git history,
 # are skipped, and listed at the end.
 # `faults` needs everything that .ci/run installs.
 
@@ -25,11 +25,10 @@ LESS_GC := GOGC=400
 # Where no test inherits the setting, they collect none until they have about as much memory as the largest package needs anyway.
 NO_GC   := GOGC=off GOMEMLIMIT=1GiB
 
-NEWEST_GO   := go1.27.2
 GOFUMPT     := mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-STRESS      := golang.org/x/tools/cmd/stress@v0.51.0
-GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.10.0
+STRESS      := golang.org/x/tools/cmd/stress@v0.54.0
+GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 
 # The lifecycle test needs names of package node that must not be released. GOFLAGS can't have the tag, because
 # tests/stable would inherit it.
@@ -56,7 +55,7 @@ LONG_MINUTES = 90
 FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
 SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 
-.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check newest-go govulncheck fmt generate models release-contract bench coding-programs faults soak clean
+.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check govulncheck fmt generate models release-contract bench coding-programs faults soak clean
 
 build:
 	$(NO_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
@@ -198,10 +197,6 @@ check:
 	$(GO) test -count=1 ./internal/imports
 	$(GO) mod tidy -diff
 	$(GO) mod verify
-
-# Compiles the module with the newest release of Go. GOTOOLCHAIN=go1.27.2 also works with every other target.
-newest-go:
-	$(NO_GC) GOTOOLCHAIN=$(NEWEST_GO) $(GO) build $(TAGS) ./...
 
 # It downloads the Go vulnerability database, so CI doesn't run it. VULNDB=file:///PATH names a copy.
 govulncheck:

@@ -2,18 +2,16 @@ package payload
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"strconv"
 	"unicode/utf8"
-
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 )
 
 // Encode returns the JSON of a payload, on a single line. It fails only if a json.RawMessage in it isn't JSON.
 func Encode(payload any) (json.RawMessage, error) {
 	// The form is that of encoding/json without the escapes for browsers, whose check of raw values is slow.
-	return jsonv2.Marshal(payload, jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
+	return jsonv2.Marshal(payload, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
 }
 
 // Text is free text, from models or people. It is written by AppendString, whose length is known beforehand.
@@ -40,7 +38,7 @@ func (l List[T]) MarshalJSON() ([]byte, error) {
 	if l == nil {
 		return []byte("[]"), nil
 	}
-	return jsonv1.Marshal([]T(l))
+	return json.Marshal([]T(l))
 }
 
 // Details are the details of an error. They are written as an empty object if they can't be encoded.

@@ -3,9 +3,8 @@ package tool
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/rawjson"

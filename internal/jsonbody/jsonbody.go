@@ -5,13 +5,11 @@ package jsonbody
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"io"
 	"slices"
 	"sync"
-
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"github.com/nexixai/agentos/internal/memo"
 )
@@ -117,7 +115,7 @@ func Marshal(m *memo.Memo, v any) (Body, error) {
 }
 
 func textOptions() jsonv2.Options {
-	return jsonv2.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
+	return jsonv2.JoinOptions(json.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
 }
 
 // writer collects the long values, and writes placeholders for them.

@@ -4,11 +4,10 @@ package jsondiff
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/nexixai/agentos/internal/approval"
 )

@@ -6,13 +6,11 @@ package rawjson
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/strictjson"
-
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 )
 
 // Marshal is json.Marshal without the escapes for HTML, which would also alter a json.RawMessage.
@@ -38,7 +36,7 @@ func MustMarshal(v any) []byte {
 // MustMarshalSized is MustMarshal for a large value of about size bytes. It allocates the result once.
 func MustMarshalSized(size int, v any) []byte {
 	b := bytes.NewBuffer(make([]byte, 0, size+size/4)) // the encoder grows a buffer that is nearly full
-	if err := jsonv2.MarshalWrite(b, v, jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTML(false)); err != nil {
+	if err := jsonv2.MarshalWrite(b, v, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false)); err != nil {
 		panic("rawjson: " + err.Error())
 	}
 	return b.Bytes()

@@ -2,11 +2,10 @@ package rawjson
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"iter"
 	"sync"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // lenient makes the tokenizer accept what encoding/json accepts.

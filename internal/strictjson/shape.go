@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"encoding"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"reflect"
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // shape describes which names encoding/json recognises when it decodes into a Go type. A nil shape accepts anything.

@@ -2,20 +2,19 @@ package strictjson
 
 import (
 	"cmp"
+	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"reflect"
 	"strconv"
 	"time"
-
-	jsonv2 "github.com/go-json-experiment/json"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
 
 // unmarshalOptions give values the meaning that they have for encoding/json, which reads the same types
 // from the store: null leaves a default in place, and half a surrogate pair becomes U+FFFD.
-var unmarshalOptions = jsonv2.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false))
+var unmarshalOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
 
 // Unmarshal is json.Unmarshal for the UnmarshalJSON method of a type that Decode may reach. It makes no
 // checks of its own. Its errors have the position of the value, so that Decode can name the field.

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"encoding/pem"
 	"errors"
 	"maps"
 	"slices"
 
 	"github.com/go-jose/go-jose/v4"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // maxSignatures limits how many signatures of a card are tried, and maxKeys with how many keys.

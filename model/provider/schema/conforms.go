@@ -3,8 +3,7 @@ package schema
 import (
 	"bytes"
 	"encoding/json"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 )
 
 // conforms reports in a single pass that Generic.Tool has nothing to change, as with most schemas. It

@@ -1,6 +1,6 @@
 module github.com/nexixai/agentos/tests/bench/peers/dbos
 
-go 1.26.8
+go 1.27.0
 
 require github.com/dbos-inc/dbos-transact-golang v1.9.0
 
