@@ -2,43 +2,15 @@ package federation_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"testing"
-	"time"
 
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// builtWith builds today's source with the Go toolchain that a line of one of the project's files names.
-func builtWith(t *testing.T, file, linePrefix string) string {
-	t.Helper()
-	root, err := harness.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	text, err := os.ReadFile(filepath.Join(root, file))
-	found := regexp.MustCompile(`(?m)^` + linePrefix + `.* (go1\.\d+\.\d+)$`).FindSubmatch(text)
-	if found == nil {
-		t.Fatalf("%s names no toolchain: %v", file, err)
-	}
-	toolchain := string(found[1])
-
-	binary := filepath.Join(t.TempDir(), "agentos")
-	env := []string{"CGO_ENABLED=0", "GOTOOLCHAIN=" + toolchain}
-	if out := harness.Command(t, 15*time.Minute, root, env, "go", "build", "-trimpath", "-o", binary, "./cmd/agentos"); out.Code != 0 {
-		t.Fatalf("build with %s: %s", toolchain, out.Stderr)
-	}
-
-	mentions(t, harness.Command(t, bound, root, nil, binary, "version").Stdout, toolchain)
-	return binary
-}
-
-// TestGoVersions lets builds of the oldest and the newest supported Go trade, and then swaps them. Each
-// has to verify what the other has signed and hashed, although their JSON encoders differ.
+// TestGoVersions lets the previous release, which is built with Go 1.26, trade with today's build, and
+// then upgrades it. Each has to verify what the other has signed and hashed, although their JSON
+// encoders differ.
 //
 // Requirements: P8.
 func TestGoVersions(t *testing.T) {
@@ -47,7 +19,7 @@ func TestGoVersions(t *testing.T) {
 	// untidy has what encoders escape in different ways.
 	const untidy = "<b>R&D</b> \u2028\u2029 \x7f \b\f \ufffd é 😀 1.0E+2 \\ud800"
 
-	oldest, newest := builtWith(t, "go.mod", "toolchain"), builtWith(t, "Makefile", "NEWEST_GO")
+	oldest, newest := harness.ReleasedBinary(t, harness.LatestRelease), suite.Binary(t)
 	m := pairOf(t, oldest, newest, 1).market(t)
 	s := &settlement{market: m, dir: t.TempDir(), month: thisMonth(), expect: m.fingerprints(t)}
 	m.offerPriced(t, "--per-run", "0.25")
@@ -66,7 +38,7 @@ func TestGoVersions(t *testing.T) {
 		for c := range sides {
 			n := c.Nodes[0]
 			n.Stop(t)
-			n.Binary = map[string]string{oldest: newest, newest: oldest}[n.Binary]
+			n.Binary = newest
 			n.Launch(t)
 			n.AwaitReady(t)
 		}

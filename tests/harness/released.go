@@ -2,9 +2,10 @@ package harness
 
 import (
 	"fmt"
+	"go/version"
 	"os"
 	"path/filepath"
-	"runtime"
+	"regexp"
 	"slices"
 	"syscall"
 	"testing"
@@ -81,7 +82,7 @@ func buildRelease(tb testing.TB, commit, name, ldflags string) string {
 	}
 	root, err := Root()
 	must(err)
-	path := filepath.Join(root, "bin", "releases", runtime.Version(), "agentos-"+name)
+	path := filepath.Join(root, "bin", "releases", "agentos-"+name)
 	must(os.MkdirAll(filepath.Dir(path), 0o755))
 	lock, err := os.Create(path + ".lock")
 	must(err)
@@ -131,8 +132,27 @@ func Compile(tb testing.TB, root, command, name, ldflags string) string {
 
 func build(tb testing.TB, root, command, out, ldflags string) {
 	tb.Helper()
-	built := Command(tb, 10*time.Minute, root, []string{"CGO_ENABLED=0"}, "go", "build", "-trimpath", "-ldflags", "-s -w "+ldflags, "-o", out, command)
+	built := Command(tb, 10*time.Minute, root, BuildEnv(tb, root), "go", "build", "-trimpath", "-ldflags", "-s -w "+ldflags, "-o", out, command)
 	if built.Code != 0 {
 		tb.Fatalf("build %s: %s", filepath.Base(out), built.Stderr)
 	}
+}
+
+// formerToolchain builds the commits from before Go 1.27, whose JSON library doesn't compile with that version.
+const formerToolchain = "go1.26.8"
+
+// BuildEnv returns the environment in which the go command builds the module in root.
+func BuildEnv(tb testing.TB, root string) []string {
+	tb.Helper()
+	text, err := os.ReadFile(filepath.Join(root, "go.mod"))
+	if err != nil {
+		tb.Fatal(err)
+	}
+
+	env := []string{"CGO_ENABLED=0"}
+	required := regexp.MustCompile(`(?m)^go (\S+)$`).FindSubmatch(text)
+	if required != nil && version.Compare("go"+string(required[1]), "go1.27") < 0 {
+		env = append(env, "GOTOOLCHAIN="+formerToolchain)
+	}
+	return env
 }

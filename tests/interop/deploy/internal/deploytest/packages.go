@@ -44,7 +44,8 @@ func BuildReleased(t *testing.T, release, dir, version, formats string) string {
 // buildFrom is Build for another source tree and its binary.
 func buildFrom(t *testing.T, root, binary, dir, version, formats string) string {
 	t.Helper()
-	out := harness.Command(t, 10*time.Minute, root, nil, "go", "run", "./deploy/release", "-version", version, "-time", "2026-07-01T12:00:00Z",
+	out := harness.Command(t, 10*time.Minute, root, harness.BuildEnv(t, root),
+		"go", "run", "./deploy/release", "-version", version, "-time", "2026-07-01T12:00:00Z",
 		"-maintainer", "AgentOS <agentos@localhost>", "-program", binary, "-formats", formats, "-out", dir, binary)
 	if out.Code != 0 {
 		t.Fatalf("release: exit code %d\n%s", out.Code, out.Stderr)
