@@ -14,7 +14,6 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/oasdiff/oasdiff/checker"
 	"github.com/oasdiff/oasdiff/diff"
-	"github.com/oasdiff/oasdiff/load"
 )
 
 // releasedDir holds a directory for each released contract, with the same layout as docs/api.
@@ -142,13 +141,12 @@ func breaks(old, now *Document) []string {
 		})
 	}
 	found := old.rightsOf(now)
-	report, sources, err := diff.GetWithOperationsSourcesMap(diff.NewConfig(),
-		&load.SpecInfo{Url: old.File, Spec: old.T}, &load.SpecInfo{Url: now.File, Spec: now.T})
+	report, err := diff.Get(diff.NewConfig(), old.T, now.T)
 	if err != nil {
 		return append(found, fmt.Sprintf("%s: %v", now.File, err))
 	}
 	config := checker.NewConfig(checker.GetAllChecks(), checker.WithSeverityLevels(severities()))
-	for _, c := range checker.CheckBackwardCompatibilityUntilLevel(config, report, sources, checker.WARN) {
+	for _, c := range checker.CheckBackwardCompatibilityUntilLevel(config, report, checker.WARN) {
 		where := c.GetOperationId()
 		if c.GetPath() != "" {
 			where += " (" + c.GetOperation() + " " + c.GetPath() + ")"
