@@ -27,7 +27,9 @@ func (d trial) priceLists(t *testing.T) {
 	const public = `"litellm_provider": "openai", "input_cost_per_token": 2.5e-6`
 	put(0, `{"gpt-4o": {`+public+`, "output_cost_per_token": 1e-5}, "new": {`+public+`, "mode": "embedding"}}`,
 		"openai/gpt-4o", "openai/new", "!warning")
-	put(0, `{"gpt-4o": {`+public+`}}`, "lack a token price for input or output: gpt-4o", "!openai/gpt-4o")
+	put(0, `{"gpt-4o": {`+public+`}, "new": {`+public+`, "mode": "embedding"}}`,
+		"lack a token price for input or output: gpt-4o", "!openai/gpt-4o")
+	put(2, `{"gpt-4o": {`+public+`}}`, "gpt-4o", "Both prices are required")
 	put(0, `{"echo-1": {"litellm_provider": "Builtin", "input_cost_per_token": 0, "output_cost_per_token": 0}}`, "is not used")
 	put(2, "modles: {builtin/echo-1: "+both+"}", "modles")
 	put(2, "defaults: "+both, "did you mean default?")

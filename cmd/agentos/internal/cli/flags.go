@@ -129,33 +129,42 @@ func (f *secondsFlag) String() string { return time.Duration(*f).String() }
 
 func (*secondsFlag) Type() string { return "duration" }
 
-// wrongDuration matches the error about a duration without a unit.
-var wrongDuration = regexp.MustCompile(`^invalid argument "(\d{1,6})" for "(?:-\w, )?(--[\w-]+)" flag: time: `)
+// bareNumber matches a duration without a unit.
+var bareNumber = regexp.MustCompile(`^\d{1,6}$`)
 
-// wrongValue matches the error about a value of another type. After the flag come the words of Go's parsers.
-var wrongValue = regexp.MustCompile(`^invalid argument (".*") for "(?:-\w, )?(--[\w-]+)" flag: (?:strconv\.Parse(\w+):|(time): )`)
-
-// kindOfValue returns what a flag takes, by the name of the parser in wrongValue.
-func kindOfValue(name string) string {
-	switch name {
-	case "time":
-		return "a duration such as 30s, 10m, 24h or 7d"
-	case "Bool":
-		return "true or false"
-	case "Float":
-		return "a number"
+// wrongValue explains a value that isn't of its flag's type. It returns nil for any other error.
+func wrongValue(err error) error {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return nil
 	}
-	return "an integer within range"
+	flag := "--" + invalid.GetFlag().Name
+	value := invalid.GetValue()
+
+	var kind string
+	switch cause := invalid.Unwrap().Error(); { // the words of pflag, or of Go's parsers
+	case strings.HasPrefix(cause, "time: "), strings.HasPrefix(cause, "must be a duration like"):
+		if bareNumber.MatchString(value) {
+			return Fail(ExitUsage, fmt.Errorf("invalid %s %q: the duration must have a unit", flag, value),
+				fmt.Sprintf("use %s %ss for seconds, or the unit m, h or d for minutes, hours or days", flag, value))
+		}
+		kind = "a duration such as 30s, 10m, 24h or 7d"
+	case cause == "must be true or false", strings.HasPrefix(cause, "strconv.ParseBool"):
+		kind = "true or false"
+	case cause == "must be a number", strings.HasPrefix(cause, "strconv.ParseFloat"):
+		kind = "a number"
+	case cause == "must be an integer", cause == "must be a non-negative integer", strings.HasPrefix(cause, "strconv.Parse"):
+		kind = "an integer within range"
+	default:
+		return nil
+	}
+	return UsageError("%s must be %s, not %q", flag, kind, value)
 }
 
 // wrongFlag explains an error in the flags of a command.
 func (a *App) wrongFlag(cmd *cobra.Command, err error) error {
-	if m := wrongDuration.FindStringSubmatch(err.Error()); m != nil {
-		return Fail(ExitUsage, fmt.Errorf("invalid %s %q: the duration must have a unit", m[2], m[1]),
-			fmt.Sprintf("use %s %ss for seconds, or the unit m, h or d for minutes, hours or days", m[2], m[1]))
-	}
-	if m := wrongValue.FindStringSubmatch(err.Error()); m != nil {
-		return UsageError("%s must be %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])
+	if explained := wrongValue(err); explained != nil {
+		return explained
 	}
 
 	name, unknown := unknownFlag(err)
