@@ -73,7 +73,12 @@ func (m trainedModel) convert(t *testing.T, path string) {
 	t.Helper()
 	python := harness.Python(t, requirements)
 	checkpoint := t.TempDir()
-	env := []string{"HF_HOME=" + t.TempDir(), "HF_HUB_DISABLE_TELEMETRY=1", "HF_HUB_DISABLE_PROGRESS_BARS=1"}
+	env := []string{
+		"HF_HOME=" + t.TempDir(), "HF_HUB_DISABLE_TELEMETRY=1", "HF_HUB_DISABLE_PROGRESS_BARS=1",
+		// A mirror may need minutes for its first answer. Settings for mirrors often allow years, which
+		// Python's sockets refuse with an OverflowError.
+		"HF_HUB_ETAG_TIMEOUT=1200",
+	}
 
 	for _, argv := range [][]string{
 		append([]string{python, "python/download.py", checkpoint, m.repository, m.revision}, m.files...),
