@@ -30,6 +30,6 @@ func BackupTarget(definition json.RawMessage) form.Fields {
 		{Name: "every_seconds", Label: "Interval (hours)", Kind: form.Number, Unit: 3600, Placeholder: "24", Half: true},
 		{Name: "at", Label: "Time of day (UTC)", Placeholder: "for example, 02:30", Half: true},
 		{Name: "keep_last", Label: "Number of backups to keep", Kind: form.Number, Null: true, Placeholder: "no limit", Half: true},
-		{Name: "keep_days", Label: "Days to keep a backup (0 for no limit)", Kind: form.Number, Zero: true, Half: true},
+		{Name: "keep_days", Label: "Days to keep a backup", Hint: "0 for no limit.", Kind: form.Number, Zero: true, Half: true},
 	}...)
 }
