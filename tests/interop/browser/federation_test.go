@@ -103,6 +103,7 @@ func (f *federation) review(t *testing.T) {
 	c.checkMenuFits()
 
 	c.reloadUntil("partners/globex", "stk_globex_3")
+	c.reloadUntil("partners/globex", "Repair estimate") // the page shows the agent's ID if the peer is slow
 	c.has("#negotiation", "contract 1.2", "all ")
 	c.has("#bought", "agt_estimate", "Repair estimate", "$0.25 per run")
 	c.has("#sold", "globex/tnt_repairs", "Coverage check", "$0.50 per run")
