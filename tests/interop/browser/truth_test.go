@@ -49,6 +49,7 @@ func TestConsole_HidesNothing(t *testing.T) {
 		{"conversations", o.conversations},
 		{"webhooks", o.webhooks},
 		{"customers", o.customers},
+		{"peer as a customer", o.peerAsCustomer},
 		{"forms", o.forms},
 		{"attachments", o.attachments},
 		{"peers", o.peers},
@@ -123,6 +124,7 @@ func (o owned) warnings(t *testing.T) {
 
 	backend := vendors.Start(t, "openai")
 	o.Root.Want(t, 201, "PUT", "/v1/admin/backends/hosted", harness.JSON(`{"backend":{"kind":"openai","url":%q,"key":%q}}`, backend.URL, backend.Key))
+	defer o.Root.Want(t, 204, "DELETE", "/v1/admin/backends/hosted", nil) // or later runs would wait for it
 	backend.Stop()
 	o.open("backends")
 	o.follow("Test")
@@ -144,23 +146,23 @@ func (o owned) warnings(t *testing.T) {
 		company{Tenant: o.Tenant}.await(t, "/v1/admin/cluster", text)
 	}
 
-	o.lacksPlatformWarnings(t, "nightly", "hosted")
+	o.warningsOfTenant(t)
 
 	o.open("cluster")
 	for _, notice := range eval[[]string](o.tab, `[...document.querySelectorAll("main .notice")].map(e => e.firstChild.data.trim())`) {
 		everywhere(notice)
 	}
-	o.Root.Want(t, 204, "DELETE", "/v1/admin/backends/hosted", nil)
 }
 
-// lacksPlatformWarnings checks that a tenant's administrator and its member are told none of the names.
-func (o owned) lacksPlatformWarnings(t *testing.T, names ...string) {
-	for _, role := range []string{"tenant_admin", "tenant_member"} {
-		reader := o.Issue(t, "usr_"+role, []string{role}, nil)
+// warningsOfTenant checks that a tenant's administrator is told only of the backend, which its runs
+// may use, and that a member is told of neither the backend nor the backups.
+func (o owned) warningsOfTenant(t *testing.T) {
+	administrator := o.Issue(t, "usr_administrator", []string{"tenant_admin"}, nil)
+	issued := o.Root.Want(t, 201, "POST", "/v1/admin/tenants/"+o.ID+"/keys",
+		harness.JSON(`{"principal_id":"usr_member","roles":["tenant_member"],"agent_ids":[%q]}`, o.Agent))
+
+	for role, reader := range map[string]*harness.Client{"administrator": administrator, "member": o.As(issued.Str("key.secret"))} {
 		page := reader.As("").Do(t, "GET", "/console/", nil, "Cookie", cookie(t, reader))
-		if role == "tenant_admin" && !strings.Contains(string(page.Body), "Overview") {
-			t.Errorf("got %s, want the overview", page.Body)
-		}
 
 		env := []string{"HOME=" + t.TempDir(), "AGENTOS_API_URL=" + o.base, "AGENTOS_KEY_FILE=" + file(t, "key", reader.Key)}
 		status := harness.Command(t, soon, t.TempDir(), env, suite.Binary(t), "status")
@@ -168,10 +170,11 @@ func (o owned) lacksPlatformWarnings(t *testing.T, names ...string) {
 			t.Errorf("status as %s: got %+v, want exit code 0", role, status)
 		}
 
-		shown := string(page.Body) + status.Stdout + status.Stderr
-		for _, name := range names {
-			if strings.Contains(shown, name) {
-				t.Errorf("%s: got %q in %s, want none of the platform's warnings", role, name, shown)
+		for _, shown := range []string{string(page.Body), status.Stdout + status.Stderr} {
+			for name, want := range map[string]bool{"hosted": reader == administrator, "nightly": false} {
+				if got := strings.Contains(shown, name); got != want {
+					t.Errorf("%s: got %q shown: %t, want %t, in %s", role, name, got, want, shown)
+				}
 			}
 		}
 	}
@@ -228,24 +231,26 @@ func (o owned) audit(t *testing.T) {
 
 func (o owned) usage(t *testing.T) {
 	other := harness.NewTenant(t, o.Root, nil)
+	prices := o.Root.Want(t, 200, "GET", "/v1/admin/prices", nil).At("prices")
 	o.Root.Want(t, 200, "PUT", "/v1/admin/prices", `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1},
 		"models":{"builtin/echo-1":{"input_usd_per_million":10000,"output_usd_per_million":10000}}}}`) // a cent per token
 	spent, _ := other.Complete(t, "hello", nil)
-	cost, _ := spent.At("run.usage.cost_usd").(float64)
-	if cost == 0 {
-		t.Errorf("got %s, want a run with a cost", spent.Body)
+	o.Root.Want(t, 200, "PUT", "/v1/admin/prices", map[string]any{"prices": prices})
+
+	const cost = "0.04" // of two tokens in each direction
+	if got := fmt.Sprint(spent.At("run.usage.cost_usd")); got != cost {
+		t.Errorf("got the cost %s, want %s", got, cost)
 	}
-	o.Root.Want(t, 200, "PUT", "/v1/admin/prices", `{"prices":{"default":{"input_usd_per_million":0,"output_usd_per_million":0}}}`)
 
 	o.reloadUntil("usage?tenant="+other.ID, other.Agent)
 	o.has(".head", "the tenant "+other.ID)
 	o.review("usage-of-tenant", false)
 	other.Want(t, 404, "GET", "/v1/usage?tenant_id="+o.ID, nil)
 
-	o.has(".facts", fmt.Sprintf("$%.2f", cost))
+	o.has(".facts", "$"+cost)
 	got, want := download(t, o.Client, "usage.csv?tenant="+other.ID), download(t, other.Client, "usage.csv")
-	if got != want || !strings.Contains(got, fmt.Sprint(cost)) {
-		t.Errorf("got the file %q, want the other tenant's %q, with the cost %v", got, want, cost)
+	if got != want || !strings.Contains(got, cost) {
+		t.Errorf("got the file %q, want the other tenant's %q, with the cost %s", got, want, cost)
 	}
 
 	o.enter("month", "2020-11")
@@ -269,15 +274,26 @@ func (o owned) usage(t *testing.T) {
 
 func (o owned) conversations(t *testing.T) {
 	o.Complete(t, "the blue cap", members(t, `{"conversation":{"id":"early"}}`))
-	for range 510 {
+
+	// The short form fills a page of the API. Only the long form makes the console poll: a search
+	// examines 2,000 runs at a time, and the list of conversations 5,000.
+	for range form.Pick(510, 5010) {
 		o.Create(t, "/say cap, blue", nil)
 	}
+	search := func(path string) {
+		t.Helper()
+		if !form.Long() {
+			o.open(path)
+			return
+		}
 
-	o.open("conversations#held")
-	o.checkPoll("conversations")
+		o.open(path + "#held")
+		o.checkPoll(path)
+	}
+
+	search("conversations")
 	o.has("main table", "early")
-	o.open("runs?search=" + url.QueryEscape(`"blue cap"`) + "#held")
-	o.checkPoll("a search")
+	search("runs?search=" + url.QueryEscape(`"blue cap"`))
 	o.awaitCount("table.runs tbody tr", 1)
 }
 
@@ -339,6 +355,31 @@ func (o owned) customers(t *testing.T) {
 		o.follow("Add")
 		o.has("h1", "was added")
 	}
+}
+
+// peerAsCustomer checks that a peer's page says which limit of its grant refuses its calls.
+func (o owned) peerAsCustomer(t *testing.T) {
+	o.Want(t, 201, "PUT", "/v1/agents/agt_costly", `{"agent":{"model_ref":"tier:fast"}}`)
+	offer := o.Root.Want(t, 201, "POST", "/v1/federation/offers", harness.JSON(`{"offer":{"tenant_id":%q,
+		"agent_id":"agt_costly","organization":"globex","partner_tenant_id":"tnt_buyer","terms":{"per_run_usd":2}}}`, o.ID))
+	limit := func(fields ...string) {
+		t.Helper()
+		o.open("peerings/" + offer.Str("offer.peering_id") + "/budgets/tnt_buyer")
+		o.enter(fields...)
+		o.follow("Save")
+		o.shows("The budget was saved")
+	}
+
+	limit("budget.max_cost_usd", "1")
+	o.has("main", "calls of agt_costly are refused", "would exceed the grant's budget")
+	o.has("#sold", "budget exhausted")
+
+	limit("budget.max_cost_usd", "10", "max_concurrent_runs", "0")
+	o.has("main", "calls of agt_costly are refused", "allows no concurrent runs")
+	o.has("#sold", "grant limit")
+
+	limit("max_concurrent_runs", "1")
+	o.lacks("main", "are refused")
 }
 
 func (o owned) forms(t *testing.T) {
