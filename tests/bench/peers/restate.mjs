@@ -2,13 +2,6 @@
 import http from "node:http";
 import * as restate from "@restatedev/restate-sdk";
 
-// The SDK needs this function, which Node.js 20 lacks.
-Promise.withResolvers ??= () => {
-  const resolvers = {};
-  resolvers.promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }));
-  return resolvers;
-};
-
 const [port, models] = process.argv.slice(2);
 const agent = new http.Agent({ keepAlive: true });
 const tools = [{ type: "function", function: { name: "echo" } }];

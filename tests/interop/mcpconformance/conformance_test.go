@@ -53,7 +53,7 @@ func TestClientScenarios(t *testing.T) {
 	d.Admin(t).Want(t, 200, "PUT", "/v1/admin/tenants/tnt_demo/quotas", harness.JSON(`{"quota_config":{
 		"runs":{"max_concurrent_runs":null,"run_create_qps":null,"run_create_burst":null}}}`))
 	out := harness.Command(t, bound, dir, []string{"AGENTOS=" + d.Binary, "STATE_DIR=" + d.StateDir},
-		"node", "--import", "./node20.mjs", "node_modules/@modelcontextprotocol/conformance/dist/index.js", "client",
+		"node", "node_modules/@modelcontextprotocol/conformance/dist/index.js", "client",
 		"--suite", "all", "--command", "./client.sh", "--timeout", fmt.Sprint(bound.Milliseconds()), "--output-dir", "results")
 
 	files, _ := filepath.Glob(filepath.Join(dir, "results", "*", "checks.json"))

@@ -112,7 +112,7 @@ func balance(t *testing.T, nodes []harness.AccessNode, key string) string {
 
 func runScenario(t *testing.T, dir, server, scenario string) {
 	results := t.TempDir()
-	out := harness.Command(t, bound, dir, nil, "node", "--import", "./node20.mjs",
+	out := harness.Command(t, bound, dir, nil, "node",
 		"node_modules/@modelcontextprotocol/conformance/dist/index.js", "server",
 		"--url", server, "--scenario", scenario, "--output-dir", results)
 	files, _ := filepath.Glob(filepath.Join(results, "*", "checks.json"))
