@@ -118,7 +118,9 @@ func TestWorkbench(t *testing.T) {
 				t.Errorf("the draft was saved, or could be lost without a warning: %s", got)
 			}
 
+			eval[string](c.tab, `document.body.dataset.left = "yes"`) // the page still has the first save's notice
 			c.keys("button[value=save]", kb.Enter)
+			c.await(`!document.body.dataset.left`)
 			c.shows("Saved.")
 			c.awaitCount(completedTurns, 2)
 			if got := stored(); got != "2 [tool.kv.put] 600000 tier:balanced Help with orders.\nRecord each refund." {
