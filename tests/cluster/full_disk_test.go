@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -158,7 +159,7 @@ func TestFullDisk_NoByteLeft(t *testing.T) {
 	// A target works unless it is on the store's own disk.
 	for name, target := range map[string]struct{ directory, outcome string }{
 		"other": {t.TempDir(), "last_backup.name"},
-		"own":   {c.Leader(t).DataDir, "last_failure.reason"},
+		"own":   {onSameDisk(t, c.Leader(t).DataDir), "last_failure.reason"},
 	} {
 		path := "/v1/admin/backup-targets/" + name
 		root.Want(t, 201, "PUT", path, harness.JSON(`{"backup_target":{"directory":%q}}`, target.directory))
@@ -251,4 +252,20 @@ func TestFullDisk_Webhook(t *testing.T) {
 	}) {
 		t.Errorf("after %d requests the delivery isn't recorded: %s", received.Load(), last.Body)
 	}
+}
+
+// onSameDisk returns a directory that is outside dataDir by its path, but on the same disk.
+func onSameDisk(t *testing.T, dataDir string) string {
+	t.Helper()
+	inside := filepath.Join(dataDir, "elsewhere")
+	outside := t.TempDir()
+
+	if err := os.Mkdir(inside, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mount(inside, outside, "", syscall.MS_BIND, ""); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(outside, syscall.MNT_DETACH) })
+	return outside
 }
