@@ -37,7 +37,7 @@ var ignorableFields = map[string][]string{
 	},
 	"offer": {
 		"offer_id", "peering_id", "granted", "description", "unavailable", "shared_namespaces", "private_memory",
-		"bound_partner", "created_at", "updated_at",
+		"bound_partner", "verdict", "created_at", "updated_at",
 	},
 	"peering":       {"tenant_id", "correlation_id", "traceparent"},
 	"ruleset":       {"created_at", "updated_at"},

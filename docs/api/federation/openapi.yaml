@@ -4146,7 +4146,12 @@ components:
             customer_id: {type: string, description: "Instead of `organization`: a tenant of this cluster, which is created with a key if it is new. A new offer to it must have `terms`."}
             terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             from: {type: string, format: date-time, description: Announces the terms for this time.}
-            announced: {type: object, additionalProperties: true, x-agentos-empty: omitted, description: "The stored offer's `announced`, unchanged. It keeps the announcement, which `terms` would withdraw."}
+            announced:
+              type: object
+              description: The stored offer's `announced`, unchanged. It keeps the announcement, which `terms` would withdraw.
+              properties:
+                terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+                from: {$ref: "../common.yaml#/components/schemas/Time"}
             journal: {type: string, enum: [withheld, full], description: A new offer is withheld when it is left out.}
             budget:
               type: object
