@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream"
+	"github.com/aws/smithy-go/eventstream"
 )
 
 // The decoder limits neither a frame nor its headers, whose time grows with the square of their number.
