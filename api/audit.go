@@ -13,16 +13,16 @@ import (
 )
 
 // auditChain returns the tenant whose audit chain is requested; "" means the platform's own. A tenant's admin may only read the
-// own tenant's chain. For a platform admin, the name platform always means the platform's chain, even if an old tenant is called so.
+// own tenant's chain. With the scope platform:read, the name platform always means the platform's chain, even if an old tenant is called so.
 func (c *call) auditChain() (string, error) {
 	want, named := c.query.Get("tenant_id"), c.query.Has("tenant_id")
 	switch {
-	case named && c.auth.Has(tenancy.PlatformAdmin) && want == tenancy.PlatformName:
+	case named && c.auth.Has(tenancy.PlatformRead) && want == tenancy.PlatformName:
 		return "", nil
 	case !named || want == c.auth.TenantID:
 		return c.auth.TenantID, nil
 	}
-	return want, cmp.Or(validID("tenant_id", want), c.auth.Administers(want))
+	return want, cmp.Or(validID("tenant_id", want), c.auth.Views(want))
 }
 
 func (c *call) listAudit() error {
@@ -61,6 +61,8 @@ func (c *call) listAudit() error {
 	if f.After, err = auditPlace(cursor, chain, filter); err != nil {
 		return err
 	}
+	f.Omitted = c.omittedActions(chain)
+
 	var records []audit.Record
 	var next uint64
 	var head audit.Head
@@ -83,6 +85,11 @@ func (c *call) listAudit() error {
 	members := []member{listOf("records", records), cursorOf(cursor), {"head", head}, {"ca_fingerprint", cas[0]}}
 	if len(cas) > 1 {
 		members = append(members, member{"former_ca_fingerprints", cas[1:]})
+	}
+	if f.Omitted != nil {
+		hideDetails(records)
+		members = append(members, member{"omitted_actions", f.Omitted})
+		members = append(members, warnings([]string{omissionWarning})...)
 	}
 	return c.reply(http.StatusOK, members...)
 }

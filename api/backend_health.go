@@ -30,7 +30,7 @@ type backendFacts struct {
 func (c *call) judgeBackend(f backendFacts) (healthy bool, reason string) {
 	afterRepair := fmt.Sprintf("After the repair, run 'agentos models test %s'.", f.name)
 	circuit := slices.IndexFunc(f.last.Circuits, func(o route.ModelOutcome) bool {
-		return o.TenantID == c.auth.TenantID || c.auth.Has(tenancy.PlatformAdmin)
+		return o.TenantID == c.auth.TenantID || c.auth.Has(tenancy.PlatformRead)
 	})
 
 	switch {
@@ -95,7 +95,7 @@ func (c *call) backendGaps() map[string]eligibility.Gap {
 // describeLimit says which limit a backend has hit. Only operators read the model, which is another tenant's choice.
 func (c *call) describeLimit(l route.Limit) string {
 	subject := "A model"
-	if c.auth.Has(tenancy.PlatformAdmin) {
+	if c.auth.Has(tenancy.PlatformRead) {
 		subject = fmt.Sprintf("The model %.200q", l.Model)
 	}
 

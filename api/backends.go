@@ -42,7 +42,7 @@ func (c *call) backends() error {
 	}
 	out := []listed{}
 	for name, err := range health {
-		if !c.auth.Has(tenancy.PlatformAdmin) && !c.s.o.Models.MayUse(t, name) { // which can bear the name of another tenant
+		if !c.auth.Has(tenancy.PlatformRead) && !c.s.o.Models.MayUse(t, name) { // which can bear the name of another tenant
 			continue
 		}
 
@@ -72,6 +72,9 @@ func (c *call) getBackend() error {
 		return err
 	}
 	c.index, d.Models = index, c.modelsAt(name)
+	if c.isViewer() {
+		hideCredentials(d)
+	}
 	c.backendEdition(d)
 	return c.reply(http.StatusOK, member{"backend", d})
 }

@@ -17,6 +17,9 @@ func (c *call) pinConnection() error {
 		if c.peer != nil {
 			owner = "peer/" + c.peer.id.TrustDomain
 		}
+	case c.isViewer(): // a tenant neither pays for being viewed, nor can prevent it
+		owner = c.auth.HomeTenantID
+		c.r = c.r.WithContext(connlimit.WithOwner(c.ctx(), owner))
 	case !c.route.Admin || !c.auth.Has(tenancy.PlatformAdmin):
 		owner = c.auth.TenantID
 		c.r = c.r.WithContext(connlimit.WithOwner(c.ctx(), owner))

@@ -29,11 +29,11 @@ func (r Route) customers() Route {
 // the peerings, the scope offers:use reaches only local ones.
 func (c *call) checkCustomer() error {
 	if name := c.params.ByName("peering_id"); c.route.Or == tenancy.OffersUse && name != "" &&
-		name != id.LocalPeerings && !id.IsLocalPeering(name) && !c.auth.Has(tenancy.PlatformAdmin) {
+		name != id.LocalPeerings && !id.IsLocalPeering(name) && !c.auth.Has(tenancy.PlatformRead) {
 		return errScope(tenancy.PlatformAdmin)
 	}
 	switch {
-	case c.route.Scope == tenancy.PeersRead && !c.auth.Has(tenancy.PlatformAdmin) && c.s.o.Offered.IsCustomer(c.auth):
+	case c.route.Scope == tenancy.PeersRead && !c.auth.Has(tenancy.PlatformRead) && c.s.o.Offered.IsCustomer(c.auth):
 		return fault.New(fault.Forbidden, "This operation is not available to a customer.")
 	case !c.auth.HasRole(tenancy.RoleTenantCustomer):
 		return nil

@@ -26,7 +26,7 @@ func (c *call) issueKey() error {
 }
 
 func (c *call) listKeys() error {
-	tenantID, err := c.administered()
+	tenantID, err := c.viewed()
 	if err != nil {
 		return err
 	}

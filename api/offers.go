@@ -23,7 +23,7 @@ import (
 
 // offerScope returns the tenant whose offers the call is about, or "" for those of all tenants.
 func (c *call) offerScope() string {
-	if c.auth.Has(tenancy.PlatformAdmin) && c.auth.TenantID == c.auth.HomeTenantID {
+	if c.auth.Has(tenancy.PlatformRead) && c.auth.TenantID == c.auth.HomeTenantID {
 		return ""
 	}
 	return c.auth.TenantID

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/peer/check"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Checks diagnoses peerings, and takes part in the checks that peers make.
@@ -28,6 +29,10 @@ func (c *call) checkPeering() error {
 			return err
 		}
 	}
+	if req.AgentID != "" && c.isViewer() { // it would run a real agent
+		return errScope(tenancy.PlatformAdmin)
+	}
+
 	peeringID, err := c.peeringID()
 	if err != nil {
 		return err

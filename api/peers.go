@@ -120,7 +120,7 @@ func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, er
 		caps.Digest, err = digest(caps)
 		return p, err
 	}
-	if p.Capabilities == nil || c.auth.Has(tenancy.PlatformAdmin) {
+	if p.Capabilities == nil || c.auth.Has(tenancy.PlatformRead) {
 		return p, nil
 	}
 	caps := *p.Capabilities

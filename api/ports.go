@@ -16,6 +16,7 @@ type Tenants interface {
 	Authenticate(ctx context.Context, secret string, src tenancy.Source) (*tenancy.Auth, error)
 	Admits(ctx context.Context, auth *tenancy.Auth) error
 	ActFor(auth *tenancy.Auth, tenantID string) (*tenancy.Auth, error)
+	ViewFor(auth *tenancy.Auth, tenantID string) (*tenancy.Auth, error)
 	Tenant(ctx context.Context, tenantID string) (*tenancy.Tenant, error)
 	ReadTenant(ctx context.Context, r storage.Read, tenantID string) (*tenancy.Tenant, uint64, error)
 	ListTenants(ctx context.Context, r storage.Read, cursor string, limit int) ([]tenancy.Tenant, string, uint64, error)

@@ -133,7 +133,7 @@ func (c *call) receiptFilter() (tenantID string, f ledger.Filter, err error) {
 		err = validID("agent_id", f.AgentID)
 	}
 	if q.Has("tenant_id") {
-		err = cmp.Or(err, validID("tenant_id", q.Get("tenant_id")), c.auth.Administers(tenantID))
+		err = cmp.Or(err, validID("tenant_id", q.Get("tenant_id")), c.auth.Views(tenantID))
 	}
 	return tenantID, f, err
 }

@@ -116,9 +116,14 @@ func (c *call) authorize() error {
 			return err
 		}
 	}
+	return c.checkScope()
+}
 
+// checkScope checks that the caller has one of the scopes that the route accepts.
+func (c *call) checkScope() error {
 	hasOther := c.route.Or != "" && c.auth.Has(c.route.Or)
-	if scope := c.route.Scope; scope != "" && !c.auth.Has(scope) && !hasOther {
+	views := c.route.Viewers && c.auth.Has(tenancy.PlatformRead)
+	if scope := c.route.Scope; scope != "" && !c.auth.Has(scope) && !hasOther && !views {
 		return errScope(scope)
 	}
 	return nil
@@ -215,12 +220,12 @@ func (c *call) authenticate() error {
 		return err
 	}
 	c.auth = auth
-	if want := h.Values("X-Tenant-Id"); len(want) == 1 {
-		if c.auth, err = c.s.o.Tenants.ActFor(auth, want[0]); err != nil {
-			c.auth = auth
-			return err
-		}
+
+	acting, err := c.actingFor(h.Get("X-Tenant-Id"))
+	if err != nil {
+		return err
 	}
+	c.auth = acting
 	return nil
 }
 

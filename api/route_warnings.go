@@ -5,7 +5,6 @@ import (
 
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // routeWarnings returns everything that may be wrong with one route.
@@ -18,7 +17,7 @@ func (c *call) routeWarnings(route *placement.Route) []string {
 // response that shows a route has them.
 func (c *call) protectionWarnings(routes ...*placement.Route) []string {
 	found := c.s.o.Placement.OverlapWarnings(c.ctx(), c.auth.TenantID, routes...)
-	if len(found) > 0 && !c.auth.Has(tenancy.TenantsAdmin) { // others may not read the tenant's routes
+	if len(found) > 0 && !c.mayReadSettings() { // others may not read the tenant's routes
 		found = []string{"Another route overlaps this one, so runs may leave without the redaction or the class limit " +
 			"that is shown. Ask an administrator to run 'agentos routes list'."}
 	}

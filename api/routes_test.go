@@ -24,10 +24,20 @@ import (
 // sample is a request for one route that succeeds.
 type sample struct {
 	status int
+	// viewer says what the role platform_viewer may do. Every route that needs a credential must choose.
+	viewer viewerRight
 	body   string // "" for a route that takes none
 	// foreign is the parameter that names another tenant's object, if the route can be used to look for one.
 	foreign string
 }
+
+type viewerRight int
+
+const (
+	closed viewerRight = iota + 1
+	// reads is for a route that changes nothing, spends nothing, and shows no content, instruction or secret.
+	reads
+)
 
 const chat = `{"model":"builtin/echo-1","messages":[{"role":"user","content":"x"}]}`
 
@@ -40,227 +50,227 @@ var samples = map[string]sample{
 	"GET /v1/federation/health":                 {status: 200},
 	"GET /openapi/{name}.yaml":                  {status: 200},
 	"GET /docs/":                                {status: 200},
-	"GET /v1/run-trends":                        {status: 200},
-	"GET /v1/cluster-activity":                  {status: 200},
-	"GET /v1/route-stats":                       {status: 200},
-	"GET /v1/run-stats":                         {status: 200},
-	"GET /v1/runs":                              {status: 200},
-	"GET /v1/agents":                            {status: 200},
-	"GET /v1/tools":                             {status: 200},
-	"GET /v1/models":                            {status: 200},
-	"GET /v1/models/{model_id}":                 {status: 200},
-	"GET /v1/usage":                             {status: 200},
-	"GET /v1/policy/rulesets":                   {status: 200},
-	"GET /v1/federation/peers":                  {status: 200},
-	"GET /v1/federation/peers/{stack_id}":       {status: 200},
-	"POST /v1/federation/peers/{stack_id}:ping": {status: 200},
+	"GET /v1/run-trends":                        {status: 200, viewer: reads},
+	"GET /v1/cluster-activity":                  {status: 200, viewer: reads},
+	"GET /v1/route-stats":                       {status: 200, viewer: reads},
+	"GET /v1/run-stats":                         {status: 200, viewer: reads},
+	"GET /v1/runs":                              {status: 200, viewer: closed},
+	"GET /v1/agents":                            {status: 200, viewer: closed},
+	"GET /v1/tools":                             {status: 200, viewer: closed},
+	"GET /v1/models":                            {status: 200, viewer: closed},
+	"GET /v1/models/{model_id}":                 {status: 200, viewer: closed},
+	"GET /v1/usage":                             {status: 200, viewer: reads},
+	"GET /v1/policy/rulesets":                   {status: 200, viewer: closed},
+	"GET /v1/federation/peers":                  {status: 200, viewer: reads},
+	"GET /v1/federation/peers/{stack_id}":       {status: 200, viewer: reads},
+	"POST /v1/federation/peers/{stack_id}:ping": {status: 200, viewer: reads},
 
-	"POST /v1/federation/peerings/{peering_id}:check":          {status: 200},
-	"GET /v1/federation/peers/{organization}/{stack_id}":       {status: 200},
-	"POST /v1/federation/peers/{organization}/{stack_id}:ping": {status: 200},
+	"POST /v1/federation/peerings/{peering_id}:check":          {status: 200, viewer: reads},
+	"GET /v1/federation/peers/{organization}/{stack_id}":       {status: 200, viewer: reads},
+	"POST /v1/federation/peers/{organization}/{stack_id}:ping": {status: 200, viewer: reads},
 
-	"GET /v1/peer/info":                                 {status: 200},
-	"GET /v1/federation/peer":                           {status: 200},
-	"GET /v1/peer/capabilities":                         {status: 200},
-	"GET /v1/admin/tenants":                             {status: 200},
-	"GET /v1/admin/tenant-deletions":                    {status: 200},
-	"GET /v1/admin/tenants/{id}/export":                 {status: 200, foreign: "id"},
-	"DELETE /v1/admin/tenants/{id}":                     {status: 409, foreign: "id"}, // nobody deletes the tenant of their own key
-	"GET /v1/admin/audit":                               {status: 200},
-	"GET /v1/admin/audit/retention":                     {status: 200},
-	"PUT /v1/admin/audit/retention":                     {status: 200, body: `{"audit_retention":{"retention_ms":86400000}}`},
+	"GET /v1/peer/info":                                 {status: 200, viewer: reads},
+	"GET /v1/federation/peer":                           {status: 200, viewer: reads},
+	"GET /v1/peer/capabilities":                         {status: 200, viewer: reads},
+	"GET /v1/admin/tenants":                             {status: 200, viewer: reads},
+	"GET /v1/admin/tenant-deletions":                    {status: 200, viewer: reads},
+	"GET /v1/admin/tenants/{id}/export":                 {status: 200, viewer: closed, foreign: "id"},
+	"DELETE /v1/admin/tenants/{id}":                     {status: 409, viewer: closed, foreign: "id"}, // nobody deletes the tenant of their own key
+	"GET /v1/admin/audit":                               {status: 200, viewer: reads},
+	"GET /v1/admin/audit/retention":                     {status: 200, viewer: reads},
+	"PUT /v1/admin/audit/retention":                     {status: 200, viewer: closed, body: `{"audit_retention":{"retention_ms":86400000}}`},
 	"GET /v1/sign-ins":                                  {status: 200},
-	"GET /v1/whoami":                                    {status: 200},
-	"GET /v1/admin/issuers":                             {status: 200},
-	"POST /v1/admin/issuers:explain":                    {status: 200, body: `{"token":"a.b.c"}`},
-	"GET /v1/admin/issuers/{issuer_id}":                 {status: 200},
-	"PUT /v1/admin/issuers/{issuer_id}":                 {status: 200, body: issuerBody},
-	"DELETE /v1/admin/issuers/{issuer_id}":              {status: 204},
-	"GET /v1/admin/cluster":                             {status: 200},
-	"POST /v1/admin/cluster:rotate-gossip-key":          {status: 200},
-	"POST /v1/admin/cluster:rotate-ca":                  {status: 200},
-	"POST /v1/admin/cluster:retire-ca":                  {status: 200},
-	"POST /v1/admin/cluster:finalize":                   {status: 200},
-	"POST /v1/admin/backup":                             {status: 200},
-	"GET /v1/admin/file-bucket":                         {status: 200},
-	"PUT /v1/admin/file-bucket":                         {status: 200, body: s3server.Settings("https://s3.invalid")},
-	"DELETE /v1/admin/file-bucket":                      {status: 204},
-	"POST /v1/admin/file-bucket:prune":                  {status: 200, body: `{"older_than_seconds":0}`},
-	"POST /v1/admin/postgres-copy:retry":                {status: 200},
-	"POST /v1/admin/postgres-copy:release":              {status: 200, body: `{"runs":"refused"}`},
-	"POST /v1/admin/file-bucket:move":                   {status: 200},
-	"GET /v1/admin/backup-targets":                      {status: 200},
-	"GET /v1/admin/backup-targets/{name}":               {status: 200},
-	"PUT /v1/admin/backup-targets/{name}":               {status: 200, body: `{"backup_target":{"directory":"/mnt/backups"}}`},
-	"DELETE /v1/admin/backup-targets/{name}":            {status: 204},
-	"POST /v1/admin/backup-targets/{name}:run":          {status: 202},
-	"GET /v1/admin/backends":                            {status: 200},
-	"GET /v1/admin/backends/{name}":                     {status: 200},
-	"PUT /v1/admin/backends/{name}":                     {status: 200, body: `{"backend":{"kind":"vllm","url":"SERVER","key":"KEY"}}`},
-	"DELETE /v1/admin/backends/{name}":                  {status: 204},
-	"POST /v1/admin/backends/{name}:test":               {status: 200, body: `{"model":"Qwen/Qwen3-8B"}`},
-	"GET /v1/admin/tiers":                               {status: 200},
-	"PUT /v1/admin/tiers/{tier}":                        {status: 200, body: `{"tier":{"models":["builtin/echo-1"]}}`},
-	"DELETE /v1/admin/tiers/{tier}":                     {status: 204},
-	"GET /v1/admin/prices":                              {status: 200},
-	"GET /v1/runs/{run_id}":                             {status: 200, foreign: "run_id"},
-	"GET /v1/runs/{run_id}/context":                     {status: 200, foreign: "run_id"},
-	"DELETE /v1/conversations/{conversation_id}":        {status: 409, foreign: "conversation_id"}, // its run has not ended
-	"GET /v1/agents/{agent_id}":                         {status: 200, foreign: "agent_id"},
-	"GET /v1/tools/{tool_id}":                           {status: 200, foreign: "tool_id"},
-	"GET /v1/memory/{ns}/{key}":                         {status: 200, foreign: "key"},
-	"GET /v1/runs/{run_id}/events":                      {status: 200, foreign: "run_id"},
-	"GET /v1/runs/{run_id}/receipt":                     {status: 404, foreign: "run_id"}, // a local run has none
-	"GET /v1/policy/rulesets/{policy_id}":               {status: 200, foreign: "policy_id"},
-	"GET /v1/federation/peer/capabilities":              {status: 200},
-	"GET /v1/admin/tenants/{id}":                        {status: 200, foreign: "id"},
-	"GET /v1/admin/tenants/{id}/quotas":                 {status: 200, foreign: "id"},
-	"GET /v1/admin/tenants/{id}/keys":                   {status: 200, foreign: "id"},
-	"POST /v1/runs/{run_id}:cancel":                     {status: 200, foreign: "run_id"},
-	"POST /v1/agents/{agent_id}/runs":                   {status: 201, body: `{"input":{"type":"text","text":"x"}}`, foreign: "agent_id"},
-	"PUT /v1/agents/{agent_id}":                         {status: 200, body: `{"agent":{"name":"n","model_ref":"tier:fast"}}`},
-	"POST /v1/tools/{tool_id}:refresh":                  {status: 409, foreign: "tool_id"},
-	"POST /v1/tools/{tool_id}:check":                    {status: 409, foreign: "tool_id"},
-	"POST /v1/tools/{tool_id}:login":                    {status: 409, foreign: "tool_id", body: `{"login":{}}`},
-	"POST /v1/tools/{tool_id}:complete-login":           {status: 409, foreign: "tool_id", body: `{"login":{}}`},
-	"POST /v1/tools/{tool_id}:logout":                   {status: 409, foreign: "tool_id"},
-	"GET /v1/tools/{tool_id}/logins":                    {status: 409, foreign: "tool_id"},
-	"GET /v1/tool-logins":                               {status: 200},
-	"POST /v1/tools:fetch":                              {status: 200, body: `{"fetch":{"worker_id":"wrk_a","queue":"office"}}`},
-	"GET /v1/agents/{agent_id}/revisions":               {status: 200, foreign: "agent_id"},
-	"POST /v1/agents/{agent_id}:plan":                   {status: 200, body: `{"agent":{"name":"n"}}`},
-	"POST /v1/agents/{agent_id}:try":                    {status: 201, body: `{"agent":{},"run_request":{"input":{"type":"text","text":"x"}}}`},
-	"POST /v1/runs/{run_id}:resume":                     {status: 409, foreign: "run_id"}, // it has not ended
-	"POST /v1/runs/{run_id}:replay":                     {status: 409, foreign: "run_id"}, // it has not ended
-	"POST /v1/tools/{tool_id}:plan":                     {status: 200, body: `{"tool":{"kind":"http","config":{"url":"https://example.com/"}}}`},
-	"POST /v1/policy/rulesets/{policy_id}:plan":         {status: 200, body: `{"ruleset":{"redact":["email"]}}`},
-	"POST /v1/federation/routes/{route_id}:plan":        {status: 200, body: `{"route":{"targets":[{"local":true}]}}`},
-	"POST /v1/schedules/{schedule_id}:plan":             {status: 200, body: daily},
-	"POST /v1/webhooks/{webhook_id}:plan":               {status: 200, body: `{"webhook":{"url":"https://example.com/hook"}}`},
-	"POST /v1/agents/{agent_id}:revert":                 {status: 200, body: `{"revert":{"revision":1}}`, foreign: "agent_id"},
-	"PUT /v1/tools/{tool_id}":                           {status: 200, body: `{"tool":{"kind":"http","config":{"url":"https://example.com/"}}}`},
-	"PUT /v1/memory/{ns}/{key}":                         {status: 200, body: `{"value":1}`},
-	"PUT /v1/policy/rulesets/{policy_id}":               {status: 200, body: `{"ruleset":{"redact":["email"]}}`},
-	"DELETE /v1/agents/{agent_id}":                      {status: 204, foreign: "agent_id"},
-	"DELETE /v1/tools/{tool_id}":                        {status: 204, foreign: "tool_id"},
-	"DELETE /v1/memory/{ns}/{key}":                      {status: 204, foreign: "key"},
-	"DELETE /v1/policy/rulesets/{policy_id}":            {status: 204, foreign: "policy_id"},
-	"GET /v1/memory/{ns}":                               {status: 200},
-	"GET /v1/memory/{ns}:status":                        {status: 200},
-	"POST /v1/memory/{ns}:search":                       {status: 200, body: `{"query":"note"}`},
-	"POST /v1/chat/completions":                         {status: 200, body: chat},
-	"POST /v1/embeddings":                               {status: 200, body: `{"model":"builtin/hash-embed-1","input":"x"}`},
-	"POST /v1/messages":                                 {status: 200, body: messagesBody},
-	"POST /v1/messages/count_tokens":                    {status: 200, body: messagesBody},
-	"POST /v1/models:invoke":                            {status: 200, body: `{"request":{"operation":"chat","input":{"messages":[{"role":"user","content":"x"}]}}}`},
-	"POST /v1/models:explain":                           {status: 200, body: `{"request":{"operation":"embed","model_ref":"builtin/hash-embed-1","input":{"texts":["x"]}}}`},
-	"POST /v1/policy/check":                             {status: 200, body: `{"policy_check":{"content":{"type":"text","text":"x"}}}`},
-	"POST /v1/policy:check":                             {status: 200, body: `{"policy_check":{"content":{"type":"text","text":"x"}}}`},
-	"POST /v1/admin/tenants":                            {status: 201, body: `{"tenant_create":{"name":"n"}}`},
-	"PATCH /v1/admin/tenants/{id}":                      {status: 200, body: `{"tenant_update":{"name":"n"}}`, foreign: "id"},
-	"POST /v1/admin/tenants/{id}:enable":                {status: 200, foreign: "id"},
-	"POST /v1/admin/tenants/{id}:disable":               {status: 200, foreign: "id"},
-	"PUT /v1/admin/tenants/{id}/quotas":                 {status: 200, body: `{"quota_config":{}}`, foreign: "id"},
-	"POST /v1/admin/tenants/{id}/keys":                  {status: 201, body: `{"principal_id":"svc_a"}`, foreign: "id"},
-	"POST /v1/admin/tenants/{id}/keys/{key_id}:rotate":  {status: 200, foreign: "id"},
-	"DELETE /v1/admin/tenants/{id}/keys/{key_id}":       {status: 204, foreign: "id"},
-	"PUT /v1/admin/prices":                              {status: 200, body: `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1}}}`},
-	"POST /v1/admin/cluster:transfer-leader":            {status: 200, body: `{}`},
-	"POST /v1/admin/cluster/members/{stack_id}:drain":   {status: 200},
-	"POST /v1/admin/cluster/members/{stack_id}:undrain": {status: 200},
-	"DELETE /v1/admin/cluster/members/{stack_id}":       {status: 204},
-	"POST /v1/admin/cluster/join-tokens":                {status: 201},
-	"POST /v1/admin/cluster/join-secrets":               {status: 201, body: `{"nodes":["stk_a"]}`},
-	"GET /v1/admin/cluster/join-secrets":                {status: 200},
-	"DELETE /v1/admin/cluster/join-secrets/{secret_id}": {status: 204},
-	"POST /v1/federation/runs:forward":                  {status: 200, body: `{"forward":{"run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}}}}`},
-	"POST /v1/federation/events:ingest":                 {status: 400, body: `{"events":[],"ingest":{"source_stack_id":"stk_a"}}`},
-	"GET /v1/federation/runs/{run_id}":                  {status: 200, foreign: "run_id"},
-	"GET /v1/federation/runs/{run_id}/events":           {status: 200, foreign: "run_id"},
-	"POST /v1/federation/runs/{run_id}:cancel":          {status: 200, foreign: "run_id"},
-	"GET /v1/federation/routes":                         {status: 200},
-	"GET /v1/federation/routes/{route_id}":              {status: 200, foreign: "route_id"},
-	"PUT /v1/federation/routes/{route_id}":              {status: 200, body: `{"route":{"targets":[{"local":true}]}}`},
-	"DELETE /v1/federation/routes/{route_id}":           {status: 204, foreign: "route_id"},
-	"POST /v1/federation/routes:explain":                {status: 200, body: `{"run_request":{"agent_id":"agt_a"}}`},
-	"POST /v1/federation/peerings":                      {status: 201, body: `{}`},
-	"GET /v1/federation/peerings":                       {status: 200},
-	"GET /v1/federation/peerings/{peering_id}":          {status: 200},
-	"DELETE /v1/federation/peerings/{peering_id}":       {status: 204},
-	"POST /v1/federation/peerings/{peering_id}:suspend": {status: 409}, // nobody has accepted it
-	"POST /v1/federation/peerings/{peering_id}:resume":  {status: 409},
-	"PUT /v1/federation/peerings/{peering_id}/exports":  {status: 200, body: `{"exports":[]}`},
+	"GET /v1/whoami":                                    {status: 200, viewer: reads},
+	"GET /v1/admin/issuers":                             {status: 200, viewer: reads},
+	"POST /v1/admin/issuers:explain":                    {status: 200, viewer: closed, body: `{"token":"a.b.c"}`},
+	"GET /v1/admin/issuers/{issuer_id}":                 {status: 200, viewer: reads},
+	"PUT /v1/admin/issuers/{issuer_id}":                 {status: 200, viewer: closed, body: issuerBody},
+	"DELETE /v1/admin/issuers/{issuer_id}":              {status: 204, viewer: closed},
+	"GET /v1/admin/cluster":                             {status: 200, viewer: reads},
+	"POST /v1/admin/cluster:rotate-gossip-key":          {status: 200, viewer: closed},
+	"POST /v1/admin/cluster:rotate-ca":                  {status: 200, viewer: closed},
+	"POST /v1/admin/cluster:retire-ca":                  {status: 200, viewer: closed},
+	"POST /v1/admin/cluster:finalize":                   {status: 200, viewer: closed},
+	"POST /v1/admin/backup":                             {status: 200, viewer: closed},
+	"GET /v1/admin/file-bucket":                         {status: 200, viewer: reads},
+	"PUT /v1/admin/file-bucket":                         {status: 200, viewer: closed, body: s3server.Settings("https://s3.invalid")},
+	"DELETE /v1/admin/file-bucket":                      {status: 204, viewer: closed},
+	"POST /v1/admin/file-bucket:prune":                  {status: 200, viewer: closed, body: `{"older_than_seconds":0}`},
+	"POST /v1/admin/postgres-copy:retry":                {status: 200, viewer: closed},
+	"POST /v1/admin/postgres-copy:release":              {status: 200, viewer: closed, body: `{"runs":"refused"}`},
+	"POST /v1/admin/file-bucket:move":                   {status: 200, viewer: closed},
+	"GET /v1/admin/backup-targets":                      {status: 200, viewer: reads},
+	"GET /v1/admin/backup-targets/{name}":               {status: 200, viewer: reads},
+	"PUT /v1/admin/backup-targets/{name}":               {status: 200, viewer: closed, body: `{"backup_target":{"directory":"/mnt/backups"}}`},
+	"DELETE /v1/admin/backup-targets/{name}":            {status: 204, viewer: closed},
+	"POST /v1/admin/backup-targets/{name}:run":          {status: 202, viewer: closed},
+	"GET /v1/admin/backends":                            {status: 200, viewer: reads},
+	"GET /v1/admin/backends/{name}":                     {status: 200, viewer: reads},
+	"PUT /v1/admin/backends/{name}":                     {status: 200, viewer: closed, body: `{"backend":{"kind":"vllm","url":"SERVER","key":"KEY"}}`},
+	"DELETE /v1/admin/backends/{name}":                  {status: 204, viewer: closed},
+	"POST /v1/admin/backends/{name}:test":               {status: 200, viewer: closed, body: `{"model":"Qwen/Qwen3-8B"}`},
+	"GET /v1/admin/tiers":                               {status: 200, viewer: reads},
+	"PUT /v1/admin/tiers/{tier}":                        {status: 200, viewer: closed, body: `{"tier":{"models":["builtin/echo-1"]}}`},
+	"DELETE /v1/admin/tiers/{tier}":                     {status: 204, viewer: closed},
+	"GET /v1/admin/prices":                              {status: 200, viewer: reads},
+	"GET /v1/runs/{run_id}":                             {status: 200, viewer: closed, foreign: "run_id"},
+	"GET /v1/runs/{run_id}/context":                     {status: 200, viewer: closed, foreign: "run_id"},
+	"DELETE /v1/conversations/{conversation_id}":        {status: 409, viewer: closed, foreign: "conversation_id"}, // its run has not ended
+	"GET /v1/agents/{agent_id}":                         {status: 200, viewer: closed, foreign: "agent_id"},
+	"GET /v1/tools/{tool_id}":                           {status: 200, viewer: closed, foreign: "tool_id"},
+	"GET /v1/memory/{ns}/{key}":                         {status: 200, viewer: closed, foreign: "key"},
+	"GET /v1/runs/{run_id}/events":                      {status: 200, viewer: closed, foreign: "run_id"},
+	"GET /v1/runs/{run_id}/receipt":                     {status: 404, viewer: closed, foreign: "run_id"}, // a local run has none
+	"GET /v1/policy/rulesets/{policy_id}":               {status: 200, viewer: closed, foreign: "policy_id"},
+	"GET /v1/federation/peer/capabilities":              {status: 200, viewer: reads},
+	"GET /v1/admin/tenants/{id}":                        {status: 200, viewer: reads, foreign: "id"},
+	"GET /v1/admin/tenants/{id}/quotas":                 {status: 200, viewer: reads, foreign: "id"},
+	"GET /v1/admin/tenants/{id}/keys":                   {status: 200, viewer: reads, foreign: "id"},
+	"POST /v1/runs/{run_id}:cancel":                     {status: 200, viewer: closed, foreign: "run_id"},
+	"POST /v1/agents/{agent_id}/runs":                   {status: 201, viewer: closed, body: `{"input":{"type":"text","text":"x"}}`, foreign: "agent_id"},
+	"PUT /v1/agents/{agent_id}":                         {status: 200, viewer: closed, body: `{"agent":{"name":"n","model_ref":"tier:fast"}}`},
+	"POST /v1/tools/{tool_id}:refresh":                  {status: 409, viewer: closed, foreign: "tool_id"},
+	"POST /v1/tools/{tool_id}:check":                    {status: 409, viewer: closed, foreign: "tool_id"},
+	"POST /v1/tools/{tool_id}:login":                    {status: 409, viewer: closed, foreign: "tool_id", body: `{"login":{}}`},
+	"POST /v1/tools/{tool_id}:complete-login":           {status: 409, viewer: closed, foreign: "tool_id", body: `{"login":{}}`},
+	"POST /v1/tools/{tool_id}:logout":                   {status: 409, viewer: closed, foreign: "tool_id"},
+	"GET /v1/tools/{tool_id}/logins":                    {status: 409, viewer: closed, foreign: "tool_id"},
+	"GET /v1/tool-logins":                               {status: 200, viewer: closed},
+	"POST /v1/tools:fetch":                              {status: 200, viewer: closed, body: `{"fetch":{"worker_id":"wrk_a","queue":"office"}}`},
+	"GET /v1/agents/{agent_id}/revisions":               {status: 200, viewer: closed, foreign: "agent_id"},
+	"POST /v1/agents/{agent_id}:plan":                   {status: 200, viewer: closed, body: `{"agent":{"name":"n"}}`},
+	"POST /v1/agents/{agent_id}:try":                    {status: 201, viewer: closed, body: `{"agent":{},"run_request":{"input":{"type":"text","text":"x"}}}`},
+	"POST /v1/runs/{run_id}:resume":                     {status: 409, viewer: closed, foreign: "run_id"}, // it has not ended
+	"POST /v1/runs/{run_id}:replay":                     {status: 409, viewer: closed, foreign: "run_id"}, // it has not ended
+	"POST /v1/tools/{tool_id}:plan":                     {status: 200, viewer: closed, body: `{"tool":{"kind":"http","config":{"url":"https://example.com/"}}}`},
+	"POST /v1/policy/rulesets/{policy_id}:plan":         {status: 200, viewer: closed, body: `{"ruleset":{"redact":["email"]}}`},
+	"POST /v1/federation/routes/{route_id}:plan":        {status: 200, viewer: closed, body: `{"route":{"targets":[{"local":true}]}}`},
+	"POST /v1/schedules/{schedule_id}:plan":             {status: 200, viewer: closed, body: daily},
+	"POST /v1/webhooks/{webhook_id}:plan":               {status: 200, viewer: closed, body: `{"webhook":{"url":"https://example.com/hook"}}`},
+	"POST /v1/agents/{agent_id}:revert":                 {status: 200, viewer: closed, body: `{"revert":{"revision":1}}`, foreign: "agent_id"},
+	"PUT /v1/tools/{tool_id}":                           {status: 200, viewer: closed, body: `{"tool":{"kind":"http","config":{"url":"https://example.com/"}}}`},
+	"PUT /v1/memory/{ns}/{key}":                         {status: 200, viewer: closed, body: `{"value":1}`},
+	"PUT /v1/policy/rulesets/{policy_id}":               {status: 200, viewer: closed, body: `{"ruleset":{"redact":["email"]}}`},
+	"DELETE /v1/agents/{agent_id}":                      {status: 204, viewer: closed, foreign: "agent_id"},
+	"DELETE /v1/tools/{tool_id}":                        {status: 204, viewer: closed, foreign: "tool_id"},
+	"DELETE /v1/memory/{ns}/{key}":                      {status: 204, viewer: closed, foreign: "key"},
+	"DELETE /v1/policy/rulesets/{policy_id}":            {status: 204, viewer: closed, foreign: "policy_id"},
+	"GET /v1/memory/{ns}":                               {status: 200, viewer: closed},
+	"GET /v1/memory/{ns}:status":                        {status: 200, viewer: closed},
+	"POST /v1/memory/{ns}:search":                       {status: 200, viewer: closed, body: `{"query":"note"}`},
+	"POST /v1/chat/completions":                         {status: 200, viewer: closed, body: chat},
+	"POST /v1/embeddings":                               {status: 200, viewer: closed, body: `{"model":"builtin/hash-embed-1","input":"x"}`},
+	"POST /v1/messages":                                 {status: 200, viewer: closed, body: messagesBody},
+	"POST /v1/messages/count_tokens":                    {status: 200, viewer: closed, body: messagesBody},
+	"POST /v1/models:invoke":                            {status: 200, viewer: closed, body: `{"request":{"operation":"chat","input":{"messages":[{"role":"user","content":"x"}]}}}`},
+	"POST /v1/models:explain":                           {status: 200, viewer: closed, body: `{"request":{"operation":"embed","model_ref":"builtin/hash-embed-1","input":{"texts":["x"]}}}`},
+	"POST /v1/policy/check":                             {status: 200, viewer: closed, body: `{"policy_check":{"content":{"type":"text","text":"x"}}}`},
+	"POST /v1/policy:check":                             {status: 200, viewer: closed, body: `{"policy_check":{"content":{"type":"text","text":"x"}}}`},
+	"POST /v1/admin/tenants":                            {status: 201, viewer: closed, body: `{"tenant_create":{"name":"n"}}`},
+	"PATCH /v1/admin/tenants/{id}":                      {status: 200, viewer: closed, body: `{"tenant_update":{"name":"n"}}`, foreign: "id"},
+	"POST /v1/admin/tenants/{id}:enable":                {status: 200, viewer: closed, foreign: "id"},
+	"POST /v1/admin/tenants/{id}:disable":               {status: 200, viewer: closed, foreign: "id"},
+	"PUT /v1/admin/tenants/{id}/quotas":                 {status: 200, viewer: closed, body: `{"quota_config":{}}`, foreign: "id"},
+	"POST /v1/admin/tenants/{id}/keys":                  {status: 201, viewer: closed, body: `{"principal_id":"svc_a"}`, foreign: "id"},
+	"POST /v1/admin/tenants/{id}/keys/{key_id}:rotate":  {status: 200, viewer: closed, foreign: "id"},
+	"DELETE /v1/admin/tenants/{id}/keys/{key_id}":       {status: 204, viewer: closed, foreign: "id"},
+	"PUT /v1/admin/prices":                              {status: 200, viewer: closed, body: `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1}}}`},
+	"POST /v1/admin/cluster:transfer-leader":            {status: 200, viewer: closed, body: `{}`},
+	"POST /v1/admin/cluster/members/{stack_id}:drain":   {status: 200, viewer: closed},
+	"POST /v1/admin/cluster/members/{stack_id}:undrain": {status: 200, viewer: closed},
+	"DELETE /v1/admin/cluster/members/{stack_id}":       {status: 204, viewer: closed},
+	"POST /v1/admin/cluster/join-tokens":                {status: 201, viewer: closed},
+	"POST /v1/admin/cluster/join-secrets":               {status: 201, viewer: closed, body: `{"nodes":["stk_a"]}`},
+	"GET /v1/admin/cluster/join-secrets":                {status: 200, viewer: reads},
+	"DELETE /v1/admin/cluster/join-secrets/{secret_id}": {status: 204, viewer: closed},
+	"POST /v1/federation/runs:forward":                  {status: 200, viewer: closed, body: `{"forward":{"run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}}}}`},
+	"POST /v1/federation/events:ingest":                 {status: 400, viewer: closed, body: `{"events":[],"ingest":{"source_stack_id":"stk_a"}}`},
+	"GET /v1/federation/runs/{run_id}":                  {status: 200, viewer: closed, foreign: "run_id"},
+	"GET /v1/federation/runs/{run_id}/events":           {status: 200, viewer: closed, foreign: "run_id"},
+	"POST /v1/federation/runs/{run_id}:cancel":          {status: 200, viewer: closed, foreign: "run_id"},
+	"GET /v1/federation/routes":                         {status: 200, viewer: reads},
+	"GET /v1/federation/routes/{route_id}":              {status: 200, viewer: reads, foreign: "route_id"},
+	"PUT /v1/federation/routes/{route_id}":              {status: 200, viewer: closed, body: `{"route":{"targets":[{"local":true}]}}`},
+	"DELETE /v1/federation/routes/{route_id}":           {status: 204, viewer: closed, foreign: "route_id"},
+	"POST /v1/federation/routes:explain":                {status: 200, viewer: reads, body: `{"run_request":{"agent_id":"agt_a"}}`},
+	"POST /v1/federation/peerings":                      {status: 201, viewer: closed, body: `{}`},
+	"GET /v1/federation/peerings":                       {status: 200, viewer: reads},
+	"GET /v1/federation/peerings/{peering_id}":          {status: 200, viewer: reads},
+	"DELETE /v1/federation/peerings/{peering_id}":       {status: 204, viewer: closed},
+	"POST /v1/federation/peerings/{peering_id}:suspend": {status: 409, viewer: closed}, // nobody has accepted it
+	"POST /v1/federation/peerings/{peering_id}:resume":  {status: 409, viewer: closed},
+	"PUT /v1/federation/peerings/{peering_id}/exports":  {status: 200, viewer: closed, body: `{"exports":[]}`},
 
 	"GET /.well-known/agent-card.json":                {status: 404}, // nobody is named
-	"GET /a2a/{agent_id}/.well-known/agent-card.json": {status: 200, foreign: "agent_id"},
-	"POST /a2a/{agent_id}":                            {status: 200, body: `{"jsonrpc":"2.0","id":1,"method":"GetTask","params":{"id":"run_x"}}`, foreign: "agent_id"},
+	"GET /a2a/{agent_id}/.well-known/agent-card.json": {status: 200, viewer: closed, foreign: "agent_id"},
+	"POST /a2a/{agent_id}":                            {status: 200, viewer: closed, body: `{"jsonrpc":"2.0","id":1,"method":"GetTask","params":{"id":"run_x"}}`, foreign: "agent_id"},
 
 	"GET /.well-known/oauth-protected-resource/mcp":               {status: 404}, // no issuer has mcp
 	"GET /a2a/{tenant_id}/{agent_id}/.well-known/agent-card.json": {status: 404}, // it isn't public
 
 	"GET /a2a/{tenant_id}/{agent_id}:whole/.well-known/agent-card.json": {status: 404},
-	"GET /a2a/{agent_id}:whole/.well-known/agent-card.json":             {status: 200, foreign: "agent_id"},
+	"GET /a2a/{agent_id}:whole/.well-known/agent-card.json":             {status: 200, viewer: closed, foreign: "agent_id"},
 	"POST /a2a/{agent_id}:whole": {
-		status: 200, body: `{"jsonrpc":"2.0","id":1,"method":"GetTask","params":{"id":"run_x"}}`, foreign: "agent_id",
+		status: 200, viewer: closed, body: `{"jsonrpc":"2.0","id":1,"method":"GetTask","params":{"id":"run_x"}}`, foreign: "agent_id",
 	},
 
-	"POST /mcp": {status: 200, body: `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`},
+	"POST /mcp": {status: 200, viewer: closed, body: `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`},
 
-	"GET /v1/schedules":                        {status: 200},
-	"GET /v1/schedules/{schedule_id}":          {status: 200, foreign: "schedule_id"},
-	"PUT /v1/schedules/{schedule_id}":          {status: 200, body: daily},
-	"DELETE /v1/schedules/{schedule_id}":       {status: 204, foreign: "schedule_id"},
-	"POST /v1/schedules/{schedule_id}:pause":   {status: 200, foreign: "schedule_id"},
-	"POST /v1/schedules/{schedule_id}:resume":  {status: 200, foreign: "schedule_id"},
-	"POST /v1/schedules/{schedule_id}:trigger": {status: 201, foreign: "schedule_id"},
+	"GET /v1/schedules":                        {status: 200, viewer: closed},
+	"GET /v1/schedules/{schedule_id}":          {status: 200, viewer: closed, foreign: "schedule_id"},
+	"PUT /v1/schedules/{schedule_id}":          {status: 200, viewer: closed, body: daily},
+	"DELETE /v1/schedules/{schedule_id}":       {status: 204, viewer: closed, foreign: "schedule_id"},
+	"POST /v1/schedules/{schedule_id}:pause":   {status: 200, viewer: closed, foreign: "schedule_id"},
+	"POST /v1/schedules/{schedule_id}:resume":  {status: 200, viewer: closed, foreign: "schedule_id"},
+	"POST /v1/schedules/{schedule_id}:trigger": {status: 201, viewer: closed, foreign: "schedule_id"},
 	"POST /hooks/{tenant_id}/{schedule_id}":    {status: 401}, // it needs a trigger's secret
 
-	"POST /v1/responses":                 {status: 200, body: `{"model":"builtin/echo-1","input":"x"}`},
-	"GET /v1/responses/{response_id}":    {status: 200, foreign: "response_id"},
-	"DELETE /v1/responses/{response_id}": {status: 200, foreign: "response_id"},
+	"POST /v1/responses":                 {status: 200, viewer: closed, body: `{"model":"builtin/echo-1","input":"x"}`},
+	"GET /v1/responses/{response_id}":    {status: 200, viewer: closed, foreign: "response_id"},
+	"DELETE /v1/responses/{response_id}": {status: 200, viewer: closed, foreign: "response_id"},
 
-	"POST /v1/files":                  {status: 400}, // without a name
-	"GET /v1/files":                   {status: 200},
-	"GET /v1/files/{file_id}":         {status: 200, foreign: "file_id"},
-	"GET /v1/files/{file_id}/content": {status: 200, foreign: "file_id"},
-	"DELETE /v1/files/{file_id}":      {status: 204, foreign: "file_id"},
-	"GET /v1/usage/budgets":           {status: 200},
-	"GET /v1/budgets":                 {status: 200},
-	"GET /v1/budgets/{budget_id}":     {status: 200, foreign: "budget_id"},
-	"PUT /v1/budgets/{budget_id}":     {status: 200, body: `{"budget":{"per":"user","max_cost_usd":5,"window":"day"}}`},
-	"DELETE /v1/budgets/{budget_id}":  {status: 204, foreign: "budget_id"},
+	"POST /v1/files":                  {status: 400, viewer: closed}, // without a name
+	"GET /v1/files":                   {status: 200, viewer: closed},
+	"GET /v1/files/{file_id}":         {status: 200, viewer: closed, foreign: "file_id"},
+	"GET /v1/files/{file_id}/content": {status: 200, viewer: closed, foreign: "file_id"},
+	"DELETE /v1/files/{file_id}":      {status: 204, viewer: closed, foreign: "file_id"},
+	"GET /v1/usage/budgets":           {status: 200, viewer: reads},
+	"GET /v1/budgets":                 {status: 200, viewer: reads},
+	"GET /v1/budgets/{budget_id}":     {status: 200, viewer: reads, foreign: "budget_id"},
+	"PUT /v1/budgets/{budget_id}":     {status: 200, viewer: closed, body: `{"budget":{"per":"user","max_cost_usd":5,"window":"day"}}`},
+	"DELETE /v1/budgets/{budget_id}":  {status: 204, viewer: closed, foreign: "budget_id"},
 
-	"GET /v1/webhooks":                                                  {status: 200},
-	"GET /v1/webhooks/{webhook_id}":                                     {status: 200, foreign: "webhook_id"},
-	"PUT /v1/webhooks/{webhook_id}":                                     {status: 200, body: `{"webhook":{"url":"https://example.com/hook"}}`},
-	"DELETE /v1/webhooks/{webhook_id}":                                  {status: 204, foreign: "webhook_id"},
-	"GET /v1/webhooks/{webhook_id}/deliveries":                          {status: 200, foreign: "webhook_id"},
-	"POST /v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver": {status: 200, foreign: "delivery_id"},
+	"GET /v1/webhooks":                                                  {status: 200, viewer: closed},
+	"GET /v1/webhooks/{webhook_id}":                                     {status: 200, viewer: closed, foreign: "webhook_id"},
+	"PUT /v1/webhooks/{webhook_id}":                                     {status: 200, viewer: closed, body: `{"webhook":{"url":"https://example.com/hook"}}`},
+	"DELETE /v1/webhooks/{webhook_id}":                                  {status: 204, viewer: closed, foreign: "webhook_id"},
+	"GET /v1/webhooks/{webhook_id}/deliveries":                          {status: 200, viewer: closed, foreign: "webhook_id"},
+	"POST /v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver": {status: 200, viewer: closed, foreign: "delivery_id"},
 
-	"POST /v1/federation/offers":                                {status: 404, body: `{"offer":{"agent_id":"agt_a","organization":"globex"}}`}, // not paired
-	"GET /v1/federation/offers":                                 {status: 200},
-	"GET /v1/federation/offers/{offer_id}":                      {status: 404, foreign: "offer_id"},
-	"DELETE /v1/federation/offers/{offer_id}":                   {status: 404},
-	"GET /v1/federation/catalog":                                {status: 200},
-	"GET /v1/federation/catalog/{organization}/{agent_id}":      {status: 404, foreign: "agent_id"},
-	"POST /v1/federation/catalog/{organization}/{agent_id}:use": {status: 404, foreign: "agent_id"},
+	"POST /v1/federation/offers":                                {status: 404, viewer: closed, body: `{"offer":{"agent_id":"agt_a","organization":"globex"}}`}, // not paired
+	"GET /v1/federation/offers":                                 {status: 200, viewer: reads},
+	"GET /v1/federation/offers/{offer_id}":                      {status: 404, viewer: reads, foreign: "offer_id"},
+	"DELETE /v1/federation/offers/{offer_id}":                   {status: 404, viewer: closed},
+	"GET /v1/federation/catalog":                                {status: 200, viewer: reads},
+	"GET /v1/federation/catalog/{organization}/{agent_id}":      {status: 404, viewer: reads, foreign: "agent_id"},
+	"POST /v1/federation/catalog/{organization}/{agent_id}:use": {status: 404, viewer: closed, foreign: "agent_id"},
 
-	"GET /v1/calls": {status: 200},
-	"POST /v1/runs/{run_id}/calls/{tool_call_id}:resolve": {status: 200, body: `{"resolve":{"decision":"deny"}}`, foreign: "run_id"},
+	"GET /v1/calls": {status: 200, viewer: closed},
+	"POST /v1/runs/{run_id}/calls/{tool_call_id}:resolve": {status: 200, viewer: closed, body: `{"resolve":{"decision":"deny"}}`, foreign: "run_id"},
 
-	"PUT /v1/federation/peerings/{peering_id}/addresses":   {status: 409, body: `{"addresses":["a:1"]}`}, // nobody has accepted it
-	"PUT /v1/federation/peerings/{peering_id}/adjustments": {status: 404, body: `{"ledger_id":"ldg_1","page":1,"position":0,"amount":"0"}`},
-	"GET /v1/federation/statements":                        {status: 200},
-	"GET /v1/federation/receipts":                          {status: 200},
-	"GET /v1/federation/peerings/{peering_id}/statements":  {status: 200},
-	"GET /v1/federation/peerings/{peering_id}/pages":       {status: 400}, // without a ledger_id
-	"PUT /v1/federation/peerings/{peering_id}/ca":          {status: 409, body: `{"bundle":"-"}`},
+	"PUT /v1/federation/peerings/{peering_id}/addresses":   {status: 409, viewer: closed, body: `{"addresses":["a:1"]}`}, // nobody has accepted it
+	"PUT /v1/federation/peerings/{peering_id}/adjustments": {status: 404, viewer: closed, body: `{"ledger_id":"ldg_1","page":1,"position":0,"amount":"0"}`},
+	"GET /v1/federation/statements":                        {status: 200, viewer: reads},
+	"GET /v1/federation/receipts":                          {status: 200, viewer: reads},
+	"GET /v1/federation/peerings/{peering_id}/statements":  {status: 200, viewer: reads},
+	"GET /v1/federation/peerings/{peering_id}/pages":       {status: 400, viewer: reads}, // without a ledger_id
+	"PUT /v1/federation/peerings/{peering_id}/ca":          {status: 409, viewer: closed, body: `{"bundle":"-"}`},
 
-	"POST /v1/federation/peerings/{peering_id}:introduce":        {status: 409, body: `{"me":true}`},
-	"POST /v1/federation/peering-requests":                       {status: 409, body: `{"organization":"initech","via":"prg_a"}`},
-	"POST /v1/federation/peering-requests/{organization}:accept": {status: 404, body: `{"expect_fingerprint":"` + strings.Repeat("a", 64) + `"}`},
-	"DELETE /v1/federation/peering-requests/{organization}":      {status: 404},
-	"POST /v1/federation/peerings/{peering_id}:reattach":         {status: 409, body: `{"cluster_id":"clu_b"}`},
+	"POST /v1/federation/peerings/{peering_id}:introduce":        {status: 409, viewer: closed, body: `{"me":true}`},
+	"POST /v1/federation/peering-requests":                       {status: 409, viewer: closed, body: `{"organization":"initech","via":"prg_a"}`},
+	"POST /v1/federation/peering-requests/{organization}:accept": {status: 404, viewer: closed, body: `{"expect_fingerprint":"` + strings.Repeat("a", 64) + `"}`},
+	"DELETE /v1/federation/peering-requests/{organization}":      {status: 404, viewer: closed},
+	"POST /v1/federation/peerings/{peering_id}:reattach":         {status: 409, viewer: closed, body: `{"cluster_id":"clu_b"}`},
 }
 
 const daily = `{"schedule":{"run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}},"cron":"0 8 * * *"}}`
@@ -416,6 +426,48 @@ func TestRoutes_Rights(t *testing.T) {
 		if o := w.seen[len(w.seen)-1]; o.Template != r.Template || o.Method != r.Method || o.Status != s.status || (o.Code == "") != (s.status < 400) {
 			t.Errorf("observed %+v", o)
 		}
+	})
+}
+
+// A viewer reads what the table says, about any tenant, and is told the missing scope of every other
+// operation. The rights that it has in its own tenant don't reach another one.
+//
+// Requirements: T3.
+func TestRoutes_Viewer(t *testing.T) {
+	t.Parallel()
+	eachRoute(t, func(t *testing.T, w *world, r api.Route, s sample, fill func(string, string) string) {
+		if r.Open {
+			return
+		}
+		if s.viewer == 0 || r.Viewers != (s.viewer == reads) {
+			t.Fatal("the sample must say 'viewer: reads' if the route has .viewers(), and 'viewer: closed' otherwise")
+		}
+
+		q := request{method: r.Method, path: fill("", ""), body: s.body}
+		q.key, _ = w.key("tnt_a", tenancy.RolePlatformViewer)
+		foreign := q
+		foreign.key, _ = w.key("tnt_b", tenancy.RolePlatformViewer)
+		foreign.header = http.Header{"X-Tenant-Id": {"tnt_a"}}
+
+		if s.viewer == reads {
+			w.want(s.status, q)
+			if got := w.want(s.status, foreign).Header.Get("X-Tenant-Id"); got != "tnt_a" {
+				t.Errorf("X-Tenant-Id = %q, want tnt_a", got)
+			}
+
+			foreign.header = http.Header{"X-Tenant-Id": {"tnt_unknown"}}
+			w.refuse(404, "not_found", foreign)
+			return
+		}
+
+		for _, q := range []request{q, foreign} {
+			if a := w.refuse(403, "forbidden", q); !strings.Contains(string(a.raw), "scope "+string(r.Scope)) {
+				t.Errorf("got %s, want the missing scope %s", a.raw, r.Scope)
+			}
+		}
+
+		foreign.key = w.keyOfRoles("tnt_b", tenancy.RolePlatformViewer, tenancy.RoleTenantAdmin)
+		w.refuse(403, "forbidden", foreign)
 	})
 }
 

@@ -44,7 +44,7 @@ func (c *call) ledgers() ([]ledger.Ledger, storage.Read, error) {
 		return nil, read, err
 	}
 	var all []ledger.Ledger
-	if !c.auth.Has(tenancy.PlatformAdmin) {
+	if !c.auth.Has(tenancy.PlatformRead) {
 		all, err = c.ownLedgers(read, name)
 		return all, read, err
 	}

@@ -21,6 +21,15 @@ func (c *call) administered() (string, error) {
 	return tenantID, c.auth.Administers(tenantID)
 }
 
+// viewed is administered for an operation that only reads.
+func (c *call) viewed() (string, error) {
+	tenantID, err := c.ident("id")
+	if err != nil {
+		return "", err
+	}
+	return tenantID, c.auth.Views(tenantID)
+}
+
 func (c *call) createTenant() error {
 	var create tenancy.TenantCreate
 	if err := c.object("tenant_create", &create); err != nil {
@@ -37,7 +46,7 @@ func (c *call) listTenants() error {
 }
 
 func (c *call) readTenant() (*tenancy.Tenant, error) {
-	tenantID, err := c.administered()
+	tenantID, err := c.viewed()
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -43,7 +42,7 @@ func (c *call) runTrends() error {
 	var report *trend.Report
 	err := c.viewTrends(func(r storage.Reader, q trend.Query) (err error) {
 		q.TenantID, q.AgentID, q.Buyer = c.auth.TenantID, c.query.Get("agent_id"), c.query.Get("buyer")
-		q.Money = c.auth.Has(tenancy.TenantsAdmin)
+		q.Money = c.mayReadSettings()
 		q.Buyers = buyerNames{r, c.s.o.About.Organization, q.TenantID, map[string]bool{}}
 		report, err = trend.Read(r, q)
 		return err

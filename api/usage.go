@@ -90,11 +90,11 @@ func (c *call) usage() error {
 	}})
 }
 
-// reportedTenant returns the tenant that the query names, which only a platform admin may choose, or else the caller's.
+// reportedTenant returns the tenant that the query names, which needs the scope platform:read, or else the caller's.
 func (c *call) reportedTenant() (*tenancy.Tenant, error) {
 	tenantID := cmp.Or(c.query.Get("tenant_id"), c.auth.TenantID)
 	if tenantID != c.auth.TenantID {
-		if err := cmp.Or(validID("tenant_id", tenantID), c.auth.Administers(tenantID)); err != nil {
+		if err := cmp.Or(validID("tenant_id", tenantID), c.auth.Views(tenantID)); err != nil {
 			return nil, err
 		}
 	}

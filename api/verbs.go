@@ -24,6 +24,9 @@ type Route struct {
 	Members ownership.Rule
 	// Customers opens a route to the role tenant_customer, which may also use those of members.
 	Customers bool
+	// Viewers opens a route to the scope platform:read, for any tenant. The route must change nothing,
+	// spend nothing, and show no content, instruction or secret.
+	Viewers bool
 	// Open routes need no credential.
 	Open bool
 	// Node routes of the federation listener need a peer's certificate, but no token.

@@ -322,6 +322,14 @@ func (w *world) key(tenantID string, role tenancy.Role, scopes ...tenancy.Scope)
 	return k.Secret, k.ID
 }
 
+// keyOfRoles issues a key with several roles, and returns its secret.
+func (w *world) keyOfRoles(tenantID string, roles ...tenancy.Role) string {
+	w.t.Helper()
+	k, _, _, err := w.tenants.IssueKey(w.t.Context(), actor(tenantID), tenantID, tenancy.KeyCreate{PrincipalID: "svc_roles", Roles: roles})
+	w.must(err)
+	return k.Secret
+}
+
 // create creates a run of tnt_a.
 func (w *world) create(text string, conversation ...string) string {
 	w.t.Helper()

@@ -135,6 +135,9 @@ func (d *Directory) IssueKey(ctx context.Context, by Actor, tenantID string, c K
 	if err == nil {
 		err = key.withinRightsOf(by.Auth)
 	}
+	if err == nil {
+		err = RequireRoles(ctx, d.store, key.Roles)
+	}
 	if err != nil {
 		return nil, false, 0, err
 	}

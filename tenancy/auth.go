@@ -30,6 +30,7 @@ const (
 	PeersRead     Scope = "peers:read"
 	OffersUse     Scope = "offers:use"
 	TenantsAdmin  Scope = "tenants:admin"
+	PlatformRead  Scope = "platform:read"
 	PlatformAdmin Scope = "platform:admin"
 )
 
@@ -39,6 +40,7 @@ type Role string
 // The roles of the API contract.
 const (
 	RolePlatformAdmin  Role = "platform_admin"
+	RolePlatformViewer Role = "platform_viewer"
 	RoleTenantAdmin    Role = "tenant_admin"
 	RoleTenantUser     Role = "tenant_user"
 	RoleTenantMember   Role = "tenant_member"
@@ -100,9 +102,17 @@ type Auth struct {
 	HomeTenantID string `json:"-"`
 }
 
-// Has reports whether a holds scope s. TenantsAdmin includes OffersUse.
+// Has reports whether a holds scope s. TenantsAdmin includes OffersUse, and PlatformAdmin includes PlatformRead.
 func (a *Auth) Has(s Scope) bool {
-	return slices.Contains(a.Scopes, s) || s == OffersUse && slices.Contains(a.Scopes, TenantsAdmin)
+	switch {
+	case slices.Contains(a.Scopes, s):
+		return true
+	case s == OffersUse:
+		return a.Has(TenantsAdmin)
+	case s == PlatformRead:
+		return a.Has(PlatformAdmin)
+	}
+	return false
 }
 
 // HasRole reports whether a holds role r.

@@ -134,8 +134,8 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 	}
 	if len(k.Roles) == 0 || len(k.Roles) > 5 || slices.ContainsFunc(k.Roles, func(r Role) bool { return !r.known() }) {
 		return k, fault.Invalid("roles",
-			"roles must be one or more of platform_admin, tenant_admin, tenant_user, tenant_member, tenant_service, "+
-				"tenant_worker and tenant_customer.")
+			"roles must be one or more of platform_admin, platform_viewer, tenant_admin, tenant_user, tenant_member, "+
+				"tenant_service, tenant_worker and tenant_customer.")
 	}
 	if len(k.Roles) > 1 && slices.Contains(k.Roles, RoleTenantCustomer) {
 		return k, fault.Invalid("roles", "roles must not combine tenant_customer with another role.")
@@ -190,6 +190,10 @@ func (k *Key) withinRightsOf(issuer *Auth) error {
 		if r == RolePlatformAdmin && !issuer.HasRole(RolePlatformAdmin) {
 			return fault.New(fault.Forbidden, "Only a platform administrator can assign the role platform_admin.")
 		}
+	}
+	if slices.Contains(k.Roles, RolePlatformViewer) && !issuer.Has(PlatformRead) {
+		return fault.New(fault.Forbidden, "You can't assign the role %s, because your credential lacks the scope %s.",
+			RolePlatformViewer, PlatformRead).With("scope", string(PlatformRead))
 	}
 	var err error
 	k.PolicyContext, err = issuer.PolicyContext.Tighten(k.PolicyContext, "policy_context")

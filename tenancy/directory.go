@@ -243,6 +243,11 @@ func (d *Directory) ActFor(auth *Auth, tenantID string) (*Auth, error) {
 	if auth.Principal.Type != Service || !auth.HasRole(RolePlatformAdmin) || !auth.Has(PlatformAdmin) {
 		return nil, fault.New(fault.Forbidden, "X-Tenant-Id must match the credential's tenant, or be omitted.").With("field", "X-Tenant-Id")
 	}
+	return d.movedTo(auth, tenantID)
+}
+
+// movedTo returns a copy of auth that acts in another tenant, or fault.NotFound.
+func (d *Directory) movedTo(auth *Auth, tenantID string) (*Auth, error) {
 	if _, err := d.Tenant(context.Background(), tenantID); err != nil {
 		return nil, err
 	}

@@ -10,7 +10,8 @@ import (
 // allScopes lists the scopes in the order of the API contract.
 var allScopes = [...]Scope{
 	RunsCreate, RunsRead, RunsCancel, RunsForward, AgentsRead, AgentsWrite, ToolsInvoke, ToolsWrite, ToolsServe, CallsApprove, MemoryRead, MemoryWrite,
-	ModelsInvoke, ModelsList, PolicyCheck, EventsRead, EventsIngest, PeersRead, OffersUse, TenantsAdmin, PlatformAdmin,
+	ModelsInvoke, ModelsList, PolicyCheck, EventsRead, EventsIngest, PeersRead, OffersUse, TenantsAdmin,
+	PlatformRead, PlatformAdmin,
 }
 
 // ScopesOf returns every scope that at least one of the roles grants, in the order of the API contract. Unknown roles grant none.
@@ -25,10 +26,16 @@ func ScopesOf(roles []Role) []Scope {
 }
 
 func (r Role) gives(s Scope) bool {
-	if s == OffersUse { // see Auth.Has
+	switch s { // administrators hold these by Auth.Has
+	case OffersUse:
 		return r == RoleTenantCustomer
+	case PlatformRead:
+		return r == RolePlatformViewer
 	}
+
 	switch r {
+	case RolePlatformViewer:
+		return s == PeersRead
 	case RolePlatformAdmin:
 		return true
 	case RoleTenantAdmin:
@@ -51,8 +58,8 @@ func (r Role) gives(s Scope) bool {
 
 func (r Role) known() bool {
 	switch r {
-	case RolePlatformAdmin, RoleTenantAdmin, RoleTenantUser, RoleTenantMember, RoleTenantService, RoleTenantWorker,
-		RoleTenantCustomer:
+	case RolePlatformAdmin, RolePlatformViewer, RoleTenantAdmin, RoleTenantUser, RoleTenantMember, RoleTenantService,
+		RoleTenantWorker, RoleTenantCustomer:
 		return true
 	}
 	return false

@@ -29,7 +29,7 @@ components:
     TenantHeader:
       name: X-Tenant-Id
       in: header
-      description: Must be the credential's own tenant. Only a platform admin's service principal may name another. At most once.
+      description: "Must be the credential's own tenant. Only a platform admin's service principal may name another, or a holder of platform:read in the operations of viewers. At most once."
       schema: {$ref: "#/components/schemas/Name"}
     Prefer:
       name: Prefer
@@ -415,10 +415,11 @@ components:
         - peers:read
         - offers:use
         - tenants:admin
+        - platform:read
         - platform:admin
     Role:
       type: string
-      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker, tenant_member, tenant_customer]
+      enum: [platform_admin, platform_viewer, tenant_admin, tenant_user, tenant_service, tenant_worker, tenant_member, tenant_customer]
     DataClassification:
       type: string
       description: "From open to closed: public < internal < confidential < restricted."

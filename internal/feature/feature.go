@@ -29,6 +29,10 @@ const SafeDefaults Feature = 22
 // elect another leader after that time.
 const ShortLease Feature = 22
 
+// Viewers covers keys and sign-in rules with the role platform_viewer, which a member of the previous
+// release would refuse as unknown.
+const Viewers Feature = 22
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

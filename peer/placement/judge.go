@@ -72,7 +72,7 @@ func (p *Placer) judgeNode(ctx context.Context, by *tenancy.Auth, node *registry
 	direct := &Route{TenantID: by.TenantID, Targets: []Target{{Organization: node.Organization, StackID: node.StackID}}}
 
 	verdict, refuses = p.judgeAt(direct, 0, node)
-	if verdict.Code == run.VerdictNoGrant && by.Has(tenancy.PlatformAdmin) {
+	if verdict.Code == run.VerdictNoGrant && by.Has(tenancy.PlatformRead) {
 		direct.TenantID = anyTenant
 		return p.judgeAt(direct, 0, node)
 	}

@@ -32,8 +32,8 @@ type Request struct {
 	Status func(*placement.Route, *placement.Target) placement.TargetStatus
 }
 
-// Read reports on a tenant's routes. A caller without tenants:admin learns no cost, and only of the
-// routes and targets that the tenant's runs name.
+// Read reports on a tenant's routes. A caller without tenants:admin or platform:read learns no cost,
+// and only of the routes and targets that the tenant's runs name.
 func Read(ctx context.Context, runs *query.Service, placer *placement.Placer, req Request) ([]Route, uint64, error) {
 	selected := req.Routes
 	if req.RouteID != "" {
@@ -78,9 +78,9 @@ func (req *Request) report(ctx context.Context, placer *placement.Placer, s *sam
 		report.RouteID = &s.route.ID
 	}
 
-	isAdmin := req.Auth.Has(tenancy.TenantsAdmin)
+	readsAll := req.Auth.Views(req.Auth.TenantID) == nil
 	for i, runs := range s.runs {
-		if !isAdmin && len(runs) == 0 {
+		if !readsAll && len(runs) == 0 {
 			continue
 		}
 
@@ -90,7 +90,7 @@ func (req *Request) report(ctx context.Context, placer *placement.Placer, s *sam
 
 		t := Target{Name: target.Label(), Organization: status.Organization, Verdict: verdict, States: statesOf(verdict, status, runs)}
 		t.count(runs, s.total)
-		if !isAdmin {
+		if !readsAll {
 			t.CostUSD = nil
 		}
 

@@ -25,6 +25,8 @@ type Filter struct {
 	// one of TrustDomains, which are its own.
 	Organization string
 	TrustDomains []string
+	// Omitted are the prefixes of actions that are left out, such as "memory.".
+	Omitted []string
 	// After continues the list after the record with that sequence number: towards newer records, or older ones if Newest is set.
 	After uint64
 	// Newest lists the newest records first.
@@ -113,6 +115,9 @@ func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
 		return rec, false, err
 	}
 	if !f.spans(rec.Time) || f.RunID != "" && rec.Details["run_id"] != f.RunID {
+		return rec, false, nil
+	}
+	if slices.ContainsFunc(f.Omitted, func(prefix string) bool { return strings.HasPrefix(rec.Action, prefix) }) {
 		return rec, false, nil
 	}
 	if f.Principal != "" && rec.Principal != f.Principal {

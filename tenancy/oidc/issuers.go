@@ -177,6 +177,12 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 	if err := i.validate(by.Auth); err != nil {
 		return nil, false, 0, err
 	}
+	for _, r := range i.Rules {
+		if err := tenancy.RequireRoles(ctx, s.o.Store, r.Roles); err != nil {
+			return nil, false, 0, err
+		}
+	}
+
 	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForPlatform(), Issuer: i})
 	if err != nil {
 		return nil, false, index, err

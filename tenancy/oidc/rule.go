@@ -59,6 +59,9 @@ func (r *Rule) validate(by *tenancy.Auth) error {
 	case r.TenantClaim != "" && slices.Contains(r.Roles, tenancy.RolePlatformAdmin):
 		return fault.Invalid("tenant_claim",
 			"An OIDC rule that assigns the role platform_admin must set tenant_id instead of tenant_claim.")
+	case r.TenantClaim != "" && slices.Contains(r.Roles, tenancy.RolePlatformViewer):
+		return fault.Invalid("tenant_claim",
+			"An OIDC rule that assigns the role platform_viewer must set tenant_id instead of tenant_claim.")
 	case len(r.TenantClaim) > maxText || len(r.PrincipalClaim) > maxText:
 		return fault.Invalid("principal_claim", "A claim name must be at most %d bytes.", maxText)
 	}

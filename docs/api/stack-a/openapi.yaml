@@ -9655,6 +9655,11 @@ components:
           type: array
           items: {type: string, pattern: "^[0-9a-f]{64}$"}
           description: "Those of CAs that the organisation has replaced, and whose nodes may have signed before. Missing if there are none."
+        omitted_actions:
+          type: array
+          items: {type: string}
+          description: The prefixes of the actions that a viewer may not read in a tenant's log. Missing if the caller reads the whole log.
+        warnings: {type: array, items: {type: string}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     AuditRetentionPut:
