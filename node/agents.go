@@ -68,7 +68,8 @@ func (n *Node) openMemory() {
 		Tenants:       activeTenants(w.directory),
 		DefaultScreen: n.screenOldValues,
 		OnDemand:      tool.IsRunMemory,
-		IndexBytes:    n.memoryLimit() / 8,
+		IndexDir:      n.dir.SearchIndex(),
+		CheckDisk:     w.store.CheckDisk,
 		Logger:        n.log.Named("memory"),
 	})
 	n.openedMemory.Store(w.memory)

@@ -91,6 +91,7 @@ A node in prod that lacks one of these does not start, and says which by name.
 | DATA_DIR/node.json | the identity of the node and its cluster | 0600 |
 | DATA_DIR/lock | locked while a process uses the directory; contains its process ID | 0600 |
 | DATA_DIR/store | the replicated log, and the state built from it | 0700 |
+| DATA_DIR/search | the search index, which the node builds again if it is deleted | 0700 |
 | DATA_DIR/trust | the CA's certificate, the node's own and its key, the gossip key; in demo and dev also the seal key | 0700 |
 | DATA_DIR/platform_admin.key | the first key, written by ` + "`--init`" + `; move it away | 0600 |
 

@@ -150,8 +150,7 @@ func (s *Store) startIndexing() {
 
 // Close stops the background work and waits for it.
 func (s *Store) Close() {
-	s.unwatch()
-	s.builder.close()
+	s.indexes.Close()
 
 	if s.indexing != nil {
 		s.indexing.mu.Lock()

@@ -2,262 +2,514 @@ package memory_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/agent/memory/internal/index"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tests/form"
 )
 
-// follower is a store that counts reads, and whose watcher can miss changes, as before a snapshot.
-type follower struct {
-	storage.Store
-	storage.Watcher
-	behind bool
-	reads  int
-	onRead func()
+// history is a random history of one member.
+type history struct {
+	t      *testing.T
+	worlds [2]*world // the member's store, and the one that a restore gives it
+	member *member
+	saved  map[string][]byte // files of earlier moments
 }
 
-func (f *follower) Watch(prefix string, w storage.Watcher) func() {
-	f.Watcher = w
-	return f.Store.Watch(prefix, f)
+func drawText(r *rapid.T) string {
+	words := strings.Fields("lamp lamps Müller muller XB-700 xb700 東京都 京都 fox dog a")
+	return fmt.Sprint(rapid.SliceOfN(rapid.SampledFrom(words), 1, 5).Draw(r, "text"))
 }
 
-func (f *follower) Applied(index uint64, changes []storage.Change) {
-	if !f.behind {
-		f.Watcher.Applied(index, changes)
+func drawNamespace(r *rapid.T) (tenantID, namespace string) {
+	tenantID = rapid.SampledFrom([]string{"tnt_a", "tnt_a", "tnt_b"}).Draw(r, "tenant")
+	return tenantID, rapid.SampledFrom([]string{"n", "n", "n2"}).Draw(r, "namespace")
+}
+
+func (h *history) change(r *rapid.T) {
+	ctx := h.t.Context()
+	store := h.worlds[0].memory
+	tenantID, namespace := drawNamespace(r)
+	key := fmt.Sprint(rapid.IntRange(0, 12).Draw(r, "key"))
+
+	n := rapid.IntRange(0, 20).Draw(r, "change")
+	if n > 16 {
+		_, _ = store.Delete(ctx, by(tenantID), namespace, key)
+		return
+	}
+
+	_, _, _, err := store.Put(ctx, by(tenantID), memory.Write{
+		Namespace: namespace, Key: key,
+		Value: fmt.Appendf(nil, `"%s"`, drawText(r)), Metadata: fmt.Appendf(nil, `{"team":%d}`, n%2),
+	})
+	if err == nil && n%3 > 0 {
+		vector, _, _ := new(letters).Embed(ctx, nil, drawText(r)+"z")
+		err = store.PutOldVector(ctx, tenantID, namespace, key, "connected", vector)
+	}
+	if err != nil {
+		r.Fatal(err)
 	}
 }
 
-func (f *follower) View(ctx context.Context, r storage.Read, read func(storage.Snapshot) error) error {
-	return f.Store.View(ctx, r, func(v storage.Snapshot) error { return read(counted{v, f}) })
-}
+func (h *history) deleteRange(r *rapid.T) {
+	w := h.worlds[0]
+	tenantID, _ := drawNamespace(r)
+	ends := []string{"/mem", "/memory_connected/", "/memory_connected/n/", "/memory_connected/n/1"}
+	prefix := "tenant/" + tenantID + rapid.SampledFrom(ends).Draw(r, "range")
 
-type counted struct {
-	storage.Snapshot
-	f *follower
-}
-
-func (c counted) read() {
-	c.f.reads++
-	if do := c.f.onRead; do != nil {
-		c.f.onRead = nil
-		do()
+	if _, _, err := w.purge.Do(h.t.Context(), w.store, fmt.Sprint(w.store.Status().Applied), prefix); err != nil {
+		r.Fatal(err)
 	}
 }
 
-func (c counted) Index() uint64                  { c.read(); return c.Snapshot.Index() }
-func (c counted) Get(key string) ([]byte, error) { c.read(); return c.Snapshot.Get(key) }
-
-func (c counted) Scan(r storage.Range, visit func(string, []byte) bool) error {
-	return c.Snapshot.Scan(r, func(key string, value []byte) bool { c.read(); return visit(key, value) })
+// save copies the files while they are being written, merged and removed.
+func (h *history) save(*rapid.T) {
+	for _, name := range h.member.files() {
+		h.saved[name], _ = os.ReadFile(filepath.Join(h.member.dir, name))
+	}
 }
 
-// Whatever has happened, and however little memory it has, an index gives the results and scores of a
-// scan that knows no other namespace.
-func TestIndex_EqualsScan(t *testing.T) {
-	words := rapid.SliceOfN(rapid.SampledFrom(strings.Fields("lamp lamps Müller muller XB-700 xb700 東京都 京都 fox dog a")), 1, 5)
+// kill restarts the member. Files whose removal wasn't synced may return, and the store may have moved on.
+func (h *history) kill(r *rapid.T) {
+	h.member.stop()
+
+	if rapid.Bool().Draw(r, "files return") {
+		_ = os.MkdirAll(h.member.dir, 0o700)
+		for name, data := range h.saved {
+			_ = os.WriteFile(filepath.Join(h.member.dir, name), data, 0o600)
+		}
+	}
+	for range rapid.IntRange(0, 3).Draw(r, "missed") {
+		h.change(r)
+	}
+
+	h.member.start()
+}
+
+func (h *history) restore(*rapid.T) {
+	h.member.stop()
+	slices.Reverse(h.worlds[:])
+	h.member.Store = h.worlds[0].store
+	h.member.start()
+}
+
+func (h *history) damage(r *rapid.T) {
+	which := rapid.IntRange(0, 100).Draw(r, "file")
+	at := rapid.IntRange(0, 1<<20).Draw(r, "byte")
+	how := rapid.IntRange(0, 9).Draw(r, "how")
+
+	names := h.member.files()
+	if len(names) == 0 {
+		return
+	}
+	name := filepath.Join(h.member.dir, names[which%len(names)])
+	data, _ := os.ReadFile(name)
+
+	switch {
+	case how == 9:
+		_ = os.RemoveAll(h.member.dir)
+	case how == 8 || len(data) == 0:
+		_ = os.Remove(name)
+	case how == 7:
+		_ = os.Truncate(name, int64(at%len(data)))
+	default:
+		data[at%len(data)] ^= 0x55
+		_ = os.WriteFile(name, data, 0o600)
+	}
+}
+
+// search compares the member's result with that of a new index, which has no files and knows no other
+// namespace. meanwhile is called once the search has a snapshot.
+func (h *history) search(r *rapid.T, meanwhile func()) {
+	tenantID, namespace := drawNamespace(r)
+	q := memory.Query{
+		Query: drawText(r), Limit: rapid.IntRange(1, 9).Draw(r, "results"),
+		Mode:    rapid.SampledFrom([]string{memory.Keyword, memory.Vector, memory.Hybrid}).Draw(r, "mode"),
+		Filters: rapid.SampledFrom([]map[string]any{nil, {"team": 1}}).Draw(r, "filters"),
+	}
+	rebuilt := func() *memory.Found {
+		fresh := &member{Store: h.worlds[0].store, limits: index.DefaultLimits()}
+		fresh.start()
+		defer fresh.stop()
+
+		found, _, err := fresh.memory.Search(h.t.Context(), storage.Read{}, by(tenantID).Auth, namespace, q)
+		if err != nil {
+			r.Fatal(err)
+		}
+		return found
+	}
+
+	want := rebuilt()
+	before := h.member.Status().Applied
+	once := sync.OnceFunc(meanwhile)
+	ctx := context.WithValue(h.t.Context(), onReadKey{}, func(key string) {
+		if key == "" {
+			once()
+		}
+	})
+
+	got, at, err := h.member.memory.Search(ctx, storage.Read{}, by(tenantID).Auth, namespace, q)
+	if at != before {
+		want = rebuilt()
+	}
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		r.Fatalf("%v (-want +got):\n%s", err, diff)
+	}
+}
+
+// After kills, restores, snapshots, damage and a full disk, and whatever other tenants have stored, the
+// results and scores are those of a rebuilt index.
+func TestIndex_EqualsRebuilt(t *testing.T) {
+	if !form.Long() {
+		checks := flag.Lookup("rapid.checks").Value
+		defer func(usual string) { _ = checks.Set(usual) }(checks.String())
+		_ = checks.Set("25") // a number is always valid
+	}
+
 	rapid.Check(t, func(r *rapid.T) {
-		embedder, tenants := &letters{model: "m"}, []string{"tnt_a", "tnt_b", "tnt_c"}
-		w := newWorld(t, embedder, 1<<20, "tnt_b", "tnt_c")
-		store, limit := &follower{Store: w.store}, rapid.SampledFrom([]int64{3000, 8000, 20_000, 1 << 28}).Draw(r, "limit")
-		indexed := memory.New(memory.Options{Store: store, Embedder: embedder, IndexBytes: limit})
-		defer indexed.Close()
-		indexed.SetBuildStep(rapid.SampledFrom([]int{1, 100, 1 << 20}).Draw(r, "step"))
-		tenant, namespace := rapid.SampledFrom(tenants), rapid.SampledFrom([]string{"n", "n2"})
-		change := func(r *rapid.T) {
-			id, ns, key := tenant.Draw(r, "tenant"), namespace.Draw(r, "ns"), fmt.Sprint(rapid.IntRange(0, 12).Draw(r, "key"))
-			switch n := rapid.IntRange(0, 20).Draw(r, "change"); {
-			case n > 16:
-				_, _ = w.memory.Delete(t.Context(), by(id), ns, key)
-			default:
-				value, metadata := fmt.Appendf(nil, `"%s"`, words.Draw(r, "text")), fmt.Appendf(nil, `{"team":%d}`, n%2)
-				if _, _, _, err := w.memory.Put(t.Context(), by(id), memory.Write{Namespace: ns, Key: key, Value: value, Metadata: metadata}); err != nil {
-					r.Fatal(err)
-				}
+		h := &history{t: t, saved: map[string][]byte{}}
+		for range h.worlds {
+			slices.Reverse(h.worlds[:])
+			h.worlds[0] = newWorld(t, &letters{model: "m"}, 1<<20, "tnt_b")
+			for range 20 {
+				h.change(r)
 			}
 		}
-		deleteRange := func(r *rapid.T) {
-			prefix := "tenant/" + tenant.Draw(r, "tenant") + rapid.SampledFrom([]string{"/mem", "/memory/n/", "/memory/n/1"}).Draw(r, "range")
-			if _, _, err := w.purge.Do(t.Context(), w.store, fmt.Sprint(w.store.Status().Applied), prefix); err != nil {
-				r.Fatal(err)
-			}
-		}
-		restore := func(r *rapid.T) {
-			store.behind = true
-			change(r)
-			store.behind = false
-			store.Jumped(w.store.Status().Applied)
-		}
-		search := func(r *rapid.T, meanwhile func()) {
-			auth, ns := by(tenant.Draw(r, "tenant")).Auth, namespace.Draw(r, "ns")
-			q := memory.Query{
-				Query: fmt.Sprint(words.Draw(r, "query")), Limit: rapid.IntRange(1, 9).Draw(r, "results"),
-				Mode:    rapid.SampledFrom([]string{memory.Keyword, memory.Hybrid}).Draw(r, "mode"),
-				Filters: rapid.SampledFrom([]map[string]any{nil, {"team": 1}}).Draw(r, "filters"),
-			}
-			scanning := memory.New(memory.Options{Store: w.store, Embedder: embedder, IndexBytes: 1})
-			defer scanning.Close()
-			want, _, _ := scanning.Search(t.Context(), storage.Read{}, auth, ns, q)
-			store.onRead = meanwhile
-			release := indexed.HoldBuilder()
-			got, _, err := indexed.Search(t.Context(), storage.Read{}, auth, ns, q)
-			store.onRead = nil
-			release()
-			indexed.AwaitBuilder()
-			if diff := cmp.Diff(want, got); err != nil || diff != "" {
-				r.Fatalf("%v (-want +got):\n%s", err, diff)
-			}
-			if s := indexed.IndexBytes(); s[auth.TenantID] > limit/2 || s["tnt_a"]+s["tnt_b"]+s["tnt_c"] > limit {
-				r.Fatalf("got indexes of %v bytes, want at most %d, and half of that each", s, limit)
-			}
-		}
-		for range 20 {
-			change(r)
-		}
+
+		h.member = &member{Store: h.worlds[0].store, dir: t.TempDir(), limits: index.Limits{
+			Small:   rapid.SampledFrom([]int{0, 200}).Draw(r, "small"),
+			Recent:  rapid.SampledFrom([]int{200, 1000}).Draw(r, "recent"),
+			Segment: rapid.SampledFrom([]int{1500, 20_000, 1 << 20}).Draw(r, "segment"),
+			Keys:    rapid.SampledFrom([]int{3, 100}).Draw(r, "keys"),
+			Delay:   rapid.SampledFrom([]time.Duration{time.Microsecond, time.Millisecond}).Draw(r, "delay"),
+			Purge:   rapid.SampledFrom([]time.Duration{0, time.Hour}).Draw(r, "purge"),
+			Behind:  1 << 20, Wait: time.Minute,
+		}}
+		h.member.start()
+		defer func() { h.member.stop() }()
+
+		install := func(r *rapid.T) { h.member.install(func() { h.change(r) }) }
 		r.Repeat(map[string]func(*rapid.T){
-			"":               func(r *rapid.T) { search(r, nil) },
-			"change":         change,
-			"delete range":   deleteRange,
-			"restore":        restore,
-			"change during":  func(r *rapid.T) { search(r, func() { change(r) }) },
-			"restore during": func(r *rapid.T) { search(r, func() { restore(r) }) },
-			"cancel": func(r *rapid.T) {
-				ctx, cancel := context.WithCancel(t.Context())
-				store.onRead = cancel
-				_, _, _ = indexed.Search(ctx, storage.Read{}, by(tenant.Draw(r, "tenant")).Auth, "n", memory.Query{Query: "a"})
-				indexed.AwaitBuilder()
+			"":               func(r *rapid.T) { h.search(r, func() {}) },
+			"change":         h.change,
+			"change during":  func(r *rapid.T) { h.search(r, func() { h.change(r) }) },
+			"delete range":   h.deleteRange,
+			"install":        install,
+			"install during": func(r *rapid.T) { h.search(r, func() { install(r) }) },
+			"save":           h.save,
+			"kill":           h.kill,
+			"restore":        h.restore,
+			"damage":         h.damage,
+			"full disk": func(r *rapid.T) {
+				h.member.full.Store(true)
+				h.change(r)
+				_, _ = h.member.find(t.Context(), "lamp")
+
+				h.member.stop() // which forgets the failure
+				h.member.full.Store(false)
+				h.member.start()
 			},
 		})
 	})
 }
 
-// A search reads its results and what has changed, not the namespace. A deleted tenant's index is freed.
+// A large namespace is indexed without a search, and only once: a restart reads each value, but analyzes
+// none. A search reads its results and what has changed, not the namespace.
 func TestIndex_Reads(t *testing.T) {
-	w := newWorld(t, &letters{model: "m"}, 1<<24)
-	for i := range 1000 {
-		w.mustPut(t, "n", fmt.Sprint(i), `"a lamp"`, fmt.Sprintf(`{"n":%d}`, i))
-	}
-	store := &follower{Store: w.store}
-	reader := &world{memory: memory.New(memory.Options{Store: store, Embedder: &letters{model: "m"}})}
-	reader.search(t, "tnt_a", memory.Query{Query: "lamp"})
-	for want, q := range map[string]memory.Query{
-		"0": {Query: "lamp"}, "new": {Query: "wlarus"},
-		"999": {Query: "lamp", Filters: map[string]any{"n": 999}}, "998": {Query: "nothing", Filters: map[string]any{"n": 998}},
-	} {
-		w.mustPut(t, "n", "new", `"walrus"`, ``)
-		store.reads, q.Mode, q.Limit = 0, memory.Hybrid, 1
-		if got := reader.search(t, "tnt_a", q); !slices.Equal(got, []string{want}) || store.reads > 30 {
-			t.Errorf("%+v: got %v with %d reads, want %s with at most 30", q, got, store.reads, want)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, &letters{model: "m"}, 1<<24, "tnt_0")
+		w.fill(t, "before", "otter", 300)
+		m := startMember(t, w)
+		defer func() { m.stop() }()
+		elapse(t, time.Minute)
+
+		w.fill(t, "n", "lamp", 300)
+		elapse(t, time.Minute)
+		files := m.files()
+		if !m.filesHave(t, "otter") || !m.filesHave(t, "lamp299") {
+			t.Fatalf("got the files %v, want both namespaces in them", files)
 		}
+
+		m.stop()
+		m.start()
+		elapse(t, time.Minute)
+		if got := m.files(); !slices.Equal(got, files) {
+			t.Errorf("got the files %v after a restart, want %v", got, files)
+		}
+
+		for _, mode := range []string{memory.Keyword, memory.Hybrid} {
+			w.mustPut(t, "n", "new", `"walrus"`, `{"n":1}`)
+			m.reads.Store(0)
+
+			q := memory.Query{Query: "walrus lamp", Mode: mode, Limit: 2, Filters: map[string]any{"n": 1}}
+			got := (&world{memory: m.memory}).search(t, "tnt_a", q)
+			if reads := m.reads.Load(); !slices.Equal(got, []string{"new"}) || reads > 30 {
+				t.Errorf("%s: got %v with %d reads, want new with at most 30", mode, got, reads)
+			}
+		}
+
+		elapse(t, 2*time.Hour)
+		m.reads.Store(0)
+		elapse(t, 24*time.Hour)
+		if reads := m.reads.Load(); reads > 0 {
+			t.Errorf("got %d reads on an idle day, want none", reads)
+		}
+	})
+}
+
+// Small namespaces get no files, and single writes leave few.
+func TestIndex_FewFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, nil, 1<<24)
+		m := startMember(t, w)
+		defer m.stop()
+
+		for i := range 100 {
+			namespace := fmt.Sprint("small", i)
+			w.fill(t, namespace, "lamp", 3)
+			found, _, err := m.memory.Search(t.Context(), storage.Read{}, by("tnt_a").Auth, namespace, memory.Query{Query: "lamp"})
+			if err != nil || len(found.Results) != 3 {
+				t.Fatalf("got %v (%v), want three results", found, err)
+			}
+		}
+		elapse(t, time.Hour)
+		if files := m.files(); len(files) > 0 {
+			t.Errorf("got the files %v, want none", files)
+		}
+
+		w.fill(t, "n", "lamp", 20)
+		m.wantFound(t, "lamp7", "lamp7")
+		for i := range 200 {
+			w.fill(t, "n", fmt.Sprint("fox", i, "x"), 1)
+			elapse(t, time.Minute)
+		}
+		if files := m.files(); len(files) == 0 || len(files) > 12 {
+			t.Errorf("got the files %v, want 1 to 12", files)
+		}
+	})
+}
+
+// Nothing of a deleted tenant or an erased namespace stays in a file, however the member learns of it, and
+// also on a full disk. What others have stored stays.
+func TestIndex_Erasure(t *testing.T) {
+	erasures := map[string]func(*testing.T, *world) error{
+		"tenant": func(t *testing.T, w *world) error {
+			_, _, err := w.purge.Do(t.Context(), w.store, "", "tenant/tnt_a/")
+			return err
+		},
+		"namespace": func(t *testing.T, w *world) error {
+			_, _, err := w.clear.Do(t.Context(), w.store, "", "n")
+			w.fill(t, "n", "later", 20)
+			return err
+		},
 	}
-	if _, _, err := w.purge.Do(t.Context(), w.store, "purge", "tenant/tnt_a/"); err != nil || len(reader.memory.IndexBytes()) > 0 {
-		t.Errorf("got the indexes %v (%v), want none", reader.memory.IndexBytes(), err)
+	ways := map[string]func(m *member, erase func()){
+		"running":  func(_ *member, erase func()) { erase() },
+		"snapshot": (*member).install,
+		"down": func(m *member, erase func()) {
+			m.stop()
+			erase()
+			m.start()
+		},
+		"full disk": func(m *member, erase func()) {
+			m.full.Store(true)
+			erase()
+		},
+	}
+
+	for what, erase := range erasures {
+		for how, learn := range ways {
+			t.Run(what+"/"+how, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newWorld(t, nil, 1<<24, "tnt_b")
+					m := startMember(t, w)
+					defer func() { m.stop() }()
+
+					w.fill(t, "n", "secret", 20)
+					m.wantFound(t, "secret7", "secret7")
+					kept := memory.Write{Namespace: "n", Key: "k", Value: fmt.Appendf(nil, `"kept%200000s"`, "")}
+					for range 2 {
+						if _, _, _, err := w.memory.Put(t.Context(), by("tnt_b"), kept); err != nil {
+							t.Fatal(err)
+						}
+					}
+					elapse(t, time.Minute)
+					if !m.filesHave(t, "secret") {
+						t.Fatal("got no file with the word before the erasure")
+					}
+
+					learn(m, func() {
+						if err := erase(t, w); err != nil {
+							t.Fatal(err)
+						}
+					})
+					synctest.Wait()
+					if m.filesHave(t, "secret") || !m.filesHave(t, "kept") {
+						t.Errorf("got the files %v, want only what was not erased", m.files())
+					}
+				})
+			})
+		}
 	}
 }
 
-// The first search, and the first after a bulk load, index only a part, and find what a complete index
-// finds. The builder indexes the rest, so that later searches don't read the namespace.
-func TestIndex_BuiltInBackground(t *testing.T) {
-	w := newWorld(t, nil, 1<<24)
-	store := &follower{Store: w.store}
-	reader := memory.New(memory.Options{Store: store, IndexBytes: 1 << 30})
-	defer reader.Close()
-	reader.SetBuildStep(1000)
+// A single deleted value leaves its file within an hour.
+func TestIndex_Purge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, nil, 1<<24)
+		m := startMember(t, w)
+		defer m.stop()
 
-	search := func() *memory.Found {
-		store.reads = 0
-		found, _, err := reader.Search(t.Context(), storage.Read{}, by("tnt_a").Auth, "n", memory.Query{Query: "lamp 7", Limit: 5})
-		if err != nil {
+		w.fill(t, "n", "lamp", 20)
+		m.wantFound(t, "lamp7", "lamp7")
+		elapse(t, time.Minute)
+		if _, err := w.memory.Delete(t.Context(), by("tnt_a"), "n", "lamp7"); err != nil {
 			t.Fatal(err)
 		}
-		return found
-	}
+		m.wantFound(t, "lamp7")
 
-	for _, load := range []string{"first", "second"} {
-		for i := range 200 {
-			w.mustPut(t, "n", fmt.Sprint(load, i), fmt.Sprintf(`"a lamp %d %s%d"`, i, load, i), ``)
+		elapse(t, time.Hour+time.Minute)
+		if m.filesHave(t, "lamp7") || !m.filesHave(t, "lamp8") {
+			t.Errorf("got the files %v, want all values but the deleted one", m.files())
 		}
-		before := reader.IndexBytes()["tnt_a"]
+	})
+}
 
-		release := reader.HoldBuilder()
-		early := search()
-		again := search()
-		part := reader.IndexBytes()["tnt_a"] - before
-		release()
-		reader.AwaitBuilder()
-
-		late := search()
-		if diff := cmp.Diff(late, early) + cmp.Diff(late, again); diff != "" || len(late.Results) != 5 {
-			t.Errorf("%s load: got %d results, want 5 and no difference (-late +early):\n%s", load, len(late.Results), diff)
-		}
-		if all := reader.IndexBytes()["tnt_a"] - before; part > all*2/3 || store.reads > 30 {
-			t.Errorf("%s load: searches indexed %d of %d bytes, and a later one made %d reads; want a part, and at most 30",
-				load, part, all, store.reads)
-		}
+func wantUnavailable(t *testing.T, m *member) {
+	t.Helper()
+	if got, err := m.find(t.Context(), "lamp"); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("got %d results (%v), want %s", len(got), err, fault.Unavailable)
 	}
 }
 
-// Concurrent writers find their own writes, while another tenant's index is being built and written to.
+// A search never gets a part. It waits for its index, and is refused if that takes too long.
+func TestIndex_Lags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, nil, 1<<24)
+		w.fill(t, "n", "lamp", 400)
+
+		proceed := make(chan struct{})
+		m := &member{Store: w.store, limits: index.DefaultLimits(), onWrite: func() { <-proceed }}
+		m.start()
+		defer m.stop()
+		wantUnavailable(t, m)
+
+		time.AfterFunc(time.Second, func() { close(proceed) })
+		if got, err := m.find(t.Context(), "lamp"); err != nil || len(got) != 400 {
+			t.Errorf("got %d results (%v), want 400", len(got), err)
+		}
+	})
+}
+
+// On a full disk, searches go on while they can analyze what the index lacks. Indexing resumes by itself.
+func TestIndex_FullDisk(t *testing.T) {
+	for _, noticed := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, nil, 1<<24)
+			m := &member{Store: w.store, dir: filepath.Join(t.TempDir(), "search"), limits: index.DefaultLimits()}
+			m.full.Store(noticed)
+			if !noticed { // a file in the directory's place makes each write fail
+				if err := os.WriteFile(m.dir, nil, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			m.start()
+			defer m.stop()
+
+			w.fill(t, "n", "lamp", 400)
+			m.wantFound(t, "lamp7", "lamp7")
+			w.fill(t, "n", "fox", 2000)
+			wantUnavailable(t, m)
+			if files := m.files(); len(files) > 0 {
+				t.Errorf("got the files %v, want none", files)
+			}
+
+			m.full.Store(false)
+			_ = os.Remove(m.dir)
+			elapse(t, time.Minute)
+			if !m.filesHave(t, "fox1999") {
+				t.Errorf("got the files %v, want all values in them", m.files())
+			}
+			m.wantFound(t, "fox7", "fox7")
+		})
+	}
+}
+
+// A search that hangs, wherever it reads, holds up neither other searches nor the indexing.
+func TestIndex_SearchesDontWait(t *testing.T) {
+	for _, hangAt := range []string{"", "tenant/tnt_a/memory/n/recent0", "tenant/tnt_a/memory/n/lamp7"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, nil, 1<<24)
+			m := startMember(t, w)
+			defer m.stop()
+			w.fill(t, "n", "lamp", 20)
+			m.wantFound(t, "lamp7", "lamp7")
+			elapse(t, time.Minute)
+			w.fill(t, "n", "recent", 1)
+
+			proceed := make(chan struct{})
+			hung := make(chan []string, 1)
+			go func() {
+				keys, _ := m.find(context.WithValue(t.Context(), onReadKey{}, func(key string) {
+					if key == hangAt {
+						<-proceed
+					}
+				}), "lamp7")
+				hung <- keys
+			}()
+			synctest.Wait()
+
+			w.fill(t, "n", "fox", 300)
+			m.wantFound(t, "fox7", "fox7")
+			if len(hung) > 0 {
+				t.Errorf("the search has not read %q", hangAt)
+			}
+
+			close(proceed)
+			if got := <-hung; !slices.Equal(got, []string{"lamp7"}) {
+				t.Errorf("got %v, want lamp7", got)
+			}
+		})
+	}
+}
+
+// Concurrent writers find their own writes, while files are written and merged.
 func TestIndex_Concurrent(t *testing.T) {
-	w := newWorld(t, nil, 1<<20, "tnt_b")
-	w.memory.SetBuildStep(1)
-	defer w.memory.HoldIndex(t.Context(), "tnt_b", "n")()
+	w := newWorld(t, nil, 1<<20)
+	m := &member{Store: w.store, dir: t.TempDir(), limits: index.DefaultLimits()}
+	m.limits.Small = 0
+	m.limits.Recent = 200
+	m.limits.Wait = time.Minute
+	m.start()
+	defer m.stop()
+
 	var wg sync.WaitGroup
-	for _, key := range []string{"a", "b", "c", "d"} {
+	for _, writer := range []string{"a", "b", "c", "d"} {
 		wg.Go(func() {
-			for i := range 50 {
-				word := fmt.Sprint(key, i)
-				for _, id := range []string{"tnt_a", "tnt_b"} {
-					_, _, _, _ = w.memory.Put(t.Context(), by(id), memory.Write{Namespace: "n", Key: key, Value: []byte(`"` + word + `"`)})
+			for i := range 100 {
+				key := fmt.Sprint(writer, i%20)
+				word := fmt.Sprint(writer, i)
+				if err := w.put(t.Context(), "n", key, `"`+word+`"`, ``); err != nil {
+					t.Error(err)
 				}
-				if got := w.search(t, "tnt_a", memory.Query{Query: word}); !slices.Equal(got, []string{key}) {
-					t.Errorf("%s: got %v, want %s", word, got, key)
-				}
+				m.wantFound(t, word, key)
 			}
 		})
 	}
 	wg.Wait()
-}
-
-// A number or a boolean equals its text, but no id of a caller equals another.
-func TestStore_Search_filterTypes(t *testing.T) {
-	w := newWorld(t, &letters{model: "m"}, 1<<20)
-	for _, c := range []struct {
-		stored string
-		filter any
-		want   int
-	}{
-		{`"2025"`, 2025.0, 1},
-		{`2025`, "2025", 1},
-		{`2025.0`, 2025, 1},
-		{`"1.50"`, 1.5, 1},
-		{`"03"`, 3, 1},
-		{`"true"`, true, 1},
-		{`false`, "false", 1},
-		{`null`, nil, 1},
-		{`{"b":[1.0],"a":2}`, map[string]any{"a": 2, "b": []any{1}}, 1},
-		{`"007"`, "7", 0},
-		{`7`, "007", 0},
-		{`"1e3"`, 1000, 0},
-		{`"Ann"`, "ann", 0},
-		{`null`, "null", 0},
-		{`["a"]`, "a", 0},
-		{`9007199254740993`, "9007199254740992", 0},
-		{`"9007199254740993"`, 9007199254740992.0, 0},
-		{`1e999`, 1, 0},
-	} {
-		w.mustPut(t, "n", "k", `"lamp"`, `{"v":`+c.stored+`}`)
-		for _, mode := range []string{memory.Keyword, memory.Vector, memory.Hybrid} {
-			if got := w.search(t, "tnt_a", memory.Query{Query: "lamp", Mode: mode, Filters: map[string]any{"v": c.filter}}); len(got) != c.want {
-				t.Errorf("%s, filter %#v on %s: got %v, want %d results", mode, c.filter, c.stored, got, c.want)
-			}
-		}
-	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/memory/internal/index"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -71,8 +72,10 @@ type Options struct {
 	// OnDemand reports whether the values of a namespace go to a connected model only when a search by
 	// meaning reads that namespace. It may be nil.
 	OnDemand func(namespace string) bool
-	// IndexBytes limits the memory of the search indexes of all tenants. The default is 256 MiB.
-	IndexBytes int64
+	// IndexDir is the directory of the search indexes. If it is empty, they are kept in memory.
+	IndexDir string
+	// CheckDisk returns an error while the disk is too full for indexing. It may be nil.
+	CheckDisk func() error
 	// Logger may be nil.
 	Logger *zap.Logger
 }
@@ -83,9 +86,7 @@ type Store struct {
 	commands *Commands
 	embedder Embedder
 	log      *zap.Logger
-	indexes  *indexCache
-	builder  *builder
-	unwatch  func()
+	indexes  *index.Set
 
 	connected Connected
 	tenants   func(context.Context, func(string) error) error
@@ -98,19 +99,25 @@ type Store struct {
 }
 
 // New returns a Store, which must be closed. With Options.Connected, it must be created before the store starts.
-func New(o Options) *Store {
+func New(o Options) *Store { return newStore(o, index.DefaultLimits()) }
+
+func newStore(o Options, limits index.Limits) *Store {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.OnDemand == nil {
 		o.OnDemand = func(string) bool { return false }
+	}
+	if o.CheckDisk == nil {
+		o.CheckDisk = func() error { return nil }
 	}
 
 	s := &Store{
 		store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger,
 		connected: o.Connected, tenants: o.Tenants, onDemand: o.OnDemand, defaultScreen: o.DefaultScreen,
-		indexes: &indexCache{limit: cmp.Or(o.IndexBytes, defaultIndexBytes), byPrefix: map[string]*namespaceIndex{}},
-		builder: newBuilder(),
 	}
-	s.unwatch = s.store.Watch("tenant/", s.indexes)
+	s.indexes = index.Open(index.Options{
+		Store: o.Store, Source: indexSource{onDemand: o.OnDemand}, Watch: tenantsPrefix,
+		Dir: o.IndexDir, CheckDisk: o.CheckDisk, Limits: limits, Logger: o.Logger,
+	})
 	if s.connected != nil {
 		s.startIndexing()
 	}

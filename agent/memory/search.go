@@ -30,6 +30,8 @@ const (
 	rankPool     = 200     // minimum length of the lists that Hybrid merges
 	rankConstant = 5       // of reciprocal rank fusion; DESIGN.md says why it isn't the usual 60
 	clearLead    = 2       // how many times the next one's score makes a keyword match count twice
+	// spareSketches is how many more vectors of the built-in model Hybrid reads than it needs.
+	spareSketches = 10
 )
 
 // Query is a search request.
@@ -107,12 +109,27 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 		}
 		f.used = f.builtin.model
 	}
-	err = s.rank(&f, r, func(hits []hit, err error) error {
-		if index = f.r.Index(); err == nil {
-			found = &Found{Model: f.used}
-			found.Results, err = f.fetch(hits)
-			found.Note = f.note(len(hits) > 0)
+
+	prefixes := []string{itemKey(by.TenantID, namespace, "")}
+	if f.connected.vector != nil {
+		prefixes = append(prefixes, connectedKey(place{by.TenantID, namespace, ""}))
+	}
+
+	err = s.indexes.Read(ctx, r, prefixes, func(v storage.Snapshot, indexes [][]*fulltext.Segment) error {
+		f.r = v
+		f.values = fulltext.Search{Segments: indexes[0], Tags: tagTerms(f.filters)}
+		if f.connected.vector != nil {
+			f.embedded = fulltext.Search{Segments: indexes[1], Tags: f.values.Tags}
 		}
+		index = v.Index()
+
+		hits, err := f.rank()
+		if err != nil {
+			return err
+		}
+
+		found = &Found{Model: f.used, Note: f.note(len(hits) > 0)}
+		found.Results, err = f.fetch(hits)
 		return err
 	})
 	if err != nil {
@@ -121,40 +138,16 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 	return found, index, nil
 }
 
-// rank gives f a snapshot, and calls done with the hits while that is open.
-func (s *Store) rank(f *finder, r storage.Read, done func([]hit, error) error) error {
-	if f.q.Mode == Vector {
-		return s.store.View(f.ctx, r, func(v storage.Snapshot) error {
-			f.r = v
-			return done(f.byMeaning(f.q.Limit))
-		})
+// rank returns the hits, the best first.
+func (f *finder) rank() ([]hit, error) {
+	switch f.q.Mode {
+	case Keyword:
+		return f.values.ByWords(f.ctx, f.q.Query, f.q.Limit)
+	case Vector:
+		return f.byMeaning(f.q.Limit)
 	}
-	await := func(r storage.Read) error { return s.store.View(f.ctx, r, func(storage.Snapshot) error { return nil }) }
-	if err := await(r); err != nil {
-		return err
-	}
-	// The snapshot is taken under the lock, so that an index never goes back in time.
-	x, release, err := s.indexes.acquire(f.ctx, f.tenantID, f.namespace)
-	if err != nil {
-		return err
-	}
-	defer release()
-	return s.store.View(f.ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
-		if f.r = v; r.Consistency != storage.Stale { // watchers learn of a change just after it is visible
-			if err := await(storage.Read{MinIndex: v.Index()}); err != nil {
-				return err
-			}
-		}
-		pool := f.q.Limit
-		if f.connected.vector != nil {
-			pool = max(rankPool, 4*pool)
-		}
-		words, near, err := s.byWords(f, x, pool)
-		if release(); err != nil || f.q.Mode == Keyword {
-			return done(words, err)
-		}
-		return done(f.hybrid(words, near, pool))
-	})
+
+	return f.hybrid()
 }
 
 // finder is one search over one snapshot.
@@ -163,9 +156,10 @@ type finder struct {
 	r                   storage.Snapshot
 	tenantID, namespace string
 	q                   *Query
-	filters             []string // those of q, as tags
-	builtin, connected  meaning  // of the query
-	used                string   // the model whose vectors were compared
+	filters             []string        // those of q, as tags
+	builtin, connected  meaning         // of the query
+	values, embedded    fulltext.Search // the indexes of the values, and of their connected vectors
+	used                string          // the model whose vectors were compared
 }
 
 // note returns Found.Note. It doesn't name the cause, because a partner's run may show it to the partner.
@@ -187,9 +181,18 @@ func (f *finder) note(hasHits bool) string {
 type hit = fulltext.Hit
 
 // hybrid merges the keyword matches with the connected model's ranking, by reciprocal rank fusion. The
-// built-in model knows no meanings, so it only fills the remaining places, from the candidates.
-func (f *finder) hybrid(words, candidates []hit, pool int) ([]hit, error) {
-	near, _, err := f.byConnected(pool)
+// built-in model knows no meanings, so it only fills the remaining places.
+func (f *finder) hybrid() ([]hit, error) {
+	pool := f.q.Limit
+	if f.connected.vector != nil {
+		pool = max(rankPool, 4*pool)
+	}
+
+	words, err := f.values.ByWords(f.ctx, f.q.Query, pool)
+	if err != nil {
+		return nil, err
+	}
+	near, err := f.byConnected(pool)
 	if err != nil {
 		return nil, err
 	}
@@ -209,15 +212,23 @@ func (f *finder) hybrid(words, candidates []hit, pool int) ([]hit, error) {
 	for key, score := range scores {
 		top.Add(hit{Key: key, Score: score})
 	}
+	if len(top.Hits) == top.Limit {
+		return top.Hits, nil
+	}
+
+	candidates, err := f.values.BySketch(f.ctx, f.builtin.vector, len(top.Hits)+pool+spareSketches)
+	if err != nil {
+		return nil, err
+	}
+
 	rest := fulltext.Top{Limit: top.Limit - len(top.Hits)}
-	for i := 0; rest.Limit > 0 && i < len(candidates); i++ {
-		key := candidates[i].Key
-		raw, err := f.r.Get(vectorKey(f.tenantID, f.namespace, key))
+	for _, candidate := range candidates {
+		score, ok, err := f.builtinScore(candidate.Key)
 		if err != nil {
 			return nil, err
 		}
-		if score, ok := cosine(f.builtin.vector, f.builtin.model, raw); ok && scores[key] == 0 {
-			rest.Add(hit{Key: key, Score: score})
+		if ok && scores[candidate.Key] == 0 {
+			rest.Add(hit{Key: candidate.Key, Score: score})
 		}
 	}
 	for _, h := range rest.Hits {

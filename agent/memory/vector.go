@@ -1,11 +1,11 @@
 package memory
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/text/unicode/norm"
@@ -72,17 +72,26 @@ func (s *Store) meanings(f *finder, by *tenancy.Auth) (err error) {
 // byMeaning ranks items by the vectors of the connected model. An item that has none, because it is new or the model refuses it, comes
 // after the item that has the same rank by the connected model as it has among all items by the built-in one.
 func (f *finder) byMeaning(limit int) ([]hit, error) {
-	all, err := f.byVector(f.builtin, vectorKey(f.tenantID, f.namespace, ""), limit, nil)
+	near, err := f.byConnected(limit)
 	if err != nil {
 		return nil, err
 	}
-	near, embedded, err := f.byConnected(limit)
-	if err != nil || len(embedded) == 0 {
+	if complete, err := f.allEmbedded(); err != nil || complete {
+		return near, err
+	}
+
+	all, err := withModel(f.values, f.builtin).ByVector(f.ctx, f.builtin.vector, limit, f.builtinScore)
+	if err != nil || f.used != f.connected.model {
 		return all, err
 	}
+
 	top := fulltext.Top{Limit: limit}
 	for rank, h := range all {
-		if !embedded[h.Key] {
+		_, embedded, err := f.connectedScore(h.Key)
+		if err != nil {
+			return nil, err
+		}
+		if !embedded {
 			top.Add(hit{Key: h.Key, Score: (rankScore(rank) + rankScore(rank+1)) / 2})
 		}
 	}
@@ -95,47 +104,58 @@ func (f *finder) byMeaning(limit int) ([]hit, error) {
 	return top.Hits, nil
 }
 
-// byConnected ranks the items that have a vector of the connected model, and returns all their keys.
-func (f *finder) byConnected(limit int) (near []hit, embedded map[string]bool, err error) {
+// byConnected ranks the items that have a vector of the connected model, by cosine similarity. The search
+// is exact, not approximate.
+func (f *finder) byConnected(limit int) ([]hit, error) {
 	if f.connected.vector == nil {
-		return nil, nil, nil
+		return nil, nil
 	}
-	embedded = make(map[string]bool)
-	near, err = f.byVector(f.connected, connectedKey(place{f.tenantID, f.namespace, ""}), limit, embedded)
-	if len(embedded) > 0 {
-		f.used = f.connected.model
+
+	unfiltered := fulltext.Search{Segments: f.embedded.Segments}
+	embedded, err := withModel(unfiltered, f.connected).Count(f.ctx)
+	if err != nil || embedded == 0 {
+		return nil, err
 	}
-	return near, embedded, err
+	f.used = f.connected.model
+
+	return withModel(f.embedded, f.connected).ByVector(f.ctx, f.connected.vector, limit, f.connectedScore)
 }
 
-// byVector ranks the items that have a vector of the query's model under prefix, by cosine similarity, and adds them all to seen unless it is
-// nil. The search is exact, not approximate.
-func (f *finder) byVector(query meaning, prefix string, limit int, seen map[string]bool) ([]hit, error) {
-	top := fulltext.Top{Limit: limit}
-	err := f.scan(prefix, "", func(key string, raw []byte) error {
-		if f.connected.vector != nil && query.model == f.connected.model {
-			raw = raw[min(updatedBytes, len(raw)):]
-		}
-		score, ok := cosine(query.vector, query.model, raw)
-		if ok && seen != nil {
-			seen[strings.Clone(key)] = true
-		}
-		if !ok || !top.Admits(hit{Key: key, Score: score}) {
-			return nil
-		}
-		if len(f.filters) > 0 {
-			item, err := f.r.Get(itemKey(f.tenantID, f.namespace, key))
-			if err != nil || item == nil {
-				return err
-			}
-			if r, err := decode(item); err != nil || !f.passes(r.metadata) {
-				return nil
-			}
-		}
-		top.Add(hit{Key: strings.Clone(key), Score: score})
-		return nil
-	})
-	return top.Hits, err
+// allEmbedded reports whether each item that passes the filters has a vector of the connected model.
+func (f *finder) allEmbedded() (bool, error) {
+	if f.used != f.connected.model {
+		return false, nil
+	}
+
+	items, err := f.values.Count(f.ctx)
+	if err != nil {
+		return false, err
+	}
+	embedded, err := withModel(f.embedded, f.connected).Count(f.ctx)
+
+	return embedded == items, err
+}
+
+// withModel narrows a search to the items whose vectors can be compared with the query's.
+func withModel(search fulltext.Search, query meaning) fulltext.Search {
+	search.Tags = append(slices.Clone(search.Tags), modelTag(query.model, len(query.vector)))
+	return search
+}
+
+// builtinScore returns an item's similarity to the query by the built-in model, if it has such a vector.
+func (f *finder) builtinScore(key string) (score float64, ok bool, err error) {
+	raw, err := f.r.Get(vectorKey(f.tenantID, f.namespace, key))
+	score, ok = cosine(f.builtin.vector, f.builtin.model, raw)
+
+	return score, ok, cmp.Or(err, f.ctx.Err())
+}
+
+// connectedScore is builtinScore for the connected model.
+func (f *finder) connectedScore(key string) (score float64, ok bool, err error) {
+	raw, err := f.r.Get(connectedKey(place{f.tenantID, f.namespace, key}))
+	score, ok = cosine(f.connected.vector, f.connected.model, raw[min(updatedBytes, len(raw)):])
+
+	return score, ok, cmp.Or(err, f.ctx.Err())
 }
 
 // maxDimensions limits the length of a vector.

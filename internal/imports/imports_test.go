@@ -160,6 +160,8 @@ func TestImporters(t *testing.T) {
 					used[i.library] = true
 				case f.test && i.library == "go.uber.org/zap/zapcore": // tests may inspect log output
 				case f.test && i.library == "golang.org/x/text/encoding": // tests write files in other encodings
+				case f.dir == "agent/memory/internal/table" && strings.HasPrefix(imported, "github.com/cockroachdb/pebble/v2/"):
+					// The search index uses the engine's file format, but not the engine.
 				default:
 					t.Errorf("%s imports %s, which only %s may: %s", f.path, imported, i.pkg, i.why)
 				}

@@ -25,7 +25,7 @@ func (b *bench) hybrid() {
 		c := b.newCollection(texts, english.split)
 
 		measure := func() (costs []float64) {
-			c.cost(english.text(3))
+			c.cost("hybrid", english.text(3))
 			c.awaitIdle()
 
 			for range b.rounds {
@@ -33,7 +33,7 @@ func (b *bench) hybrid() {
 				for range 20 {
 					queries = append(queries, english.text(3))
 				}
-				costs = append(costs, c.cost(queries...))
+				costs = append(costs, c.cost("hybrid", queries...))
 			}
 			return costs
 		}
@@ -65,9 +65,10 @@ func (c *collection) embedWith(backend, url string, passages int) {
 		current := status.Str("memory_status.embedding_model") == backend+"/embed"
 		return current && status.Int("memory_status.embedded") == int64(passages)
 	}
-	if !harness.Poll(20*time.Minute, 3*time.Second, embedded) {
+	if !harness.Poll(20*time.Minute, 10*time.Second, embedded) {
 		stage.Fatalf("got %s, want %d embedded passages", status.Body, passages)
 	}
+	c.awaitIdle()
 }
 
 // randomEmbeddings serves a model named embed, whose vector is random but the same for equal texts.

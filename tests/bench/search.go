@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,7 +27,8 @@ type collection struct {
 }
 
 func (b *bench) newCollection(texts map[string]string, split func(string) []string) *collection {
-	c := &collection{subject: b.newSubject("", 1), b: b, database: filepath.Join(b.stage.TempDir(), "fts.db"), split: split}
+	node := b.newSubject("", 1, "--memory-limit=1GiB")
+	c := &collection{subject: node, b: b, database: filepath.Join(b.stage.TempDir(), "fts.db"), split: split}
 	dir, script := b.stage.TempDir(), []string{"create virtual table d using fts5(id unindexed, text, tokenize=porter); begin;"}
 	for id, text := range texts {
 		b.check(os.WriteFile(filepath.Join(dir, id+".txt"), []byte(text), 0o600))
@@ -36,7 +38,7 @@ func (b *bench) newCollection(texts map[string]string, split func(string) []stri
 	key, began := filepath.Join(b.stage.TempDir(), "key"), time.Now()
 	b.check(os.WriteFile(key, []byte(c.tenant.Key), 0o600))
 	env := []string{"AGENTOS_API_URL=" + c.Nodes[0].URL(), "AGENTOS_KEY_FILE=" + key}
-	if out := harness.Command(b.stage, 10*time.Minute, dir, env, b.binaryOf(""), "memory", "load", "kb", "."); out.Code != 0 {
+	if out := harness.Command(b.stage, 30*time.Minute, dir, env, b.binaryOf(""), "memory", "load", "kb", "."); out.Code != 0 {
 		b.stage.Fatalf("memory load: %+v", out)
 	}
 	c.loadTime = time.Since(began)
@@ -56,99 +58,175 @@ func (c *collection) statement(column, query string, limit int) string {
 	return fmt.Sprintf(`select %s from d where d match '"%s"' order by rank limit %d;`, column, strings.Join(c.split(query), `" OR "`), limit)
 }
 
-// cost searches as the default tool does, and returns the node's CPU time per query in ms.
-func (c *collection) cost(queries ...string) float64 {
-	before, err := harness.CPU(c.Nodes[0].Pid())
-	c.b.check(err)
+// cost searches in a mode, and returns the node's CPU time per query in ms.
+func (c *collection) cost(mode string, queries ...string) float64 {
+	before := c.cpu()
 	for _, q := range queries {
-		a := c.tenant.Want(c.b.stage, 200, "POST", "/v1/memory/kb:search", harness.JSON(`{"query":%q,"mode":"hybrid","limit":5}`, q))
-		if a.At("results.4") == nil {
-			c.b.stage.Fatalf("%s: got %.200s, want five results", q, a.Body)
+		body := harness.JSON(`{"query":%q,"mode":%q,"limit":5}`, q, mode)
+		a := c.tenant.Want(c.b.stage, 200, "POST", "/v1/memory/kb:search", body)
+		if a.At("results.4") == nil || a.At("note") != nil {
+			c.b.stage.Fatalf("%s: got %.200s, want five results and no note", q, a.Body)
 		}
 	}
-	after, err := harness.CPU(c.Nodes[0].Pid())
-	c.b.check(err)
-	return ms(after-before) / float64(len(queries))
+
+	return (c.cpu() - before) / float64(len(queries))
 }
 
-// awaitIdle waits until the node has finished its background work, and returns that work's CPU time in ms.
-func (c *collection) awaitIdle() float64 {
-	first, err := harness.CPU(c.Nodes[0].Pid())
+// cpu returns the node's CPU time since its start, in ms.
+func (c *collection) cpu() float64 {
+	used, err := harness.CPU(c.Nodes[0].Pid())
 	c.b.check(err)
 
-	for last := first; ; {
-		time.Sleep(time.Second)
-		now, err := harness.CPU(c.Nodes[0].Pid())
-		c.b.check(err)
-
-		if now-last < 50*time.Millisecond {
-			return ms(last - first)
-		}
-		last = now
-	}
+	return ms(used)
 }
 
-// heap returns the node's live heap in MiB.
-func (c *collection) heap() float64 {
-	var profile []byte
-	for range 2 { // pools survive one collection
-		profile = harness.NewClient(c.Nodes[0].AdminURL(), "").Want(c.b.stage, 200, "GET", "/debug/pprof/heap?gc=1&debug=1", nil).Body
+// awaitIdle waits until the node has finished its background work. Indexing begins 5 s after a write.
+func (c *collection) awaitIdle() {
+	for last := 0.0; c.cpu()-last > 150; {
+		last = c.cpu()
+		time.Sleep(6 * time.Second)
 	}
-	n, err := strconv.ParseFloat(string(regexp.MustCompile(`# HeapAlloc = (\d+)`).FindSubmatch(profile)[1]), 64)
-	c.b.check(err)
-	return n / (1 << 20)
 }
 
 // search measures the cost of loading and searching at two sizes.
 func (b *bench) search() {
-	for _, l := range b.languages() {
-		small, beside := map[string][]float64{}, ""
-		for _, size := range []int{1500, 15_000} {
-			texts, name := map[string]string{}, fmt.Sprintf("%s, %d passages: ", l.name, size)
-			for i := range size {
-				texts[strconv.Itoa(i)] = l.text(170)
-			}
-			add := func(what, unit string, value float64) {
-				b.table.add(name+what, unit, []float64{value}, small[what], beside)
-				small[what] = []float64{value}
-			}
-			c := b.newCollection(texts, l.split)
-			add("load", "s", c.loadTime.Seconds())
-			used, err := harness.CPU(c.Nodes[0].Pid())
-			b.check(err)
-			add("CPU of the node for the load", "s", used.Seconds())
-			before := c.heap()
-			add("CPU of the first query", "ms", c.cost(l.text(3)))
-			add("CPU for the rest of the index", "ms", c.awaitIdle())
-			add("heap of the index", "MiB", c.heap()-before)
-			c.compare(name+"CPU, 3 words", func() string { return l.text(3) })
-			c.compare(name+"CPU, 10 words", func() string { return l.text(10) })
-			c.compare(name+"CPU, no match", l.unknown)
-			peak, err := harness.PeakRSS(c.Nodes[0].Pid())
-			b.check(err)
-			add("peak resident memory", "MiB", float64(peak)/(1<<20))
-			c.Nodes[0].Kill(b.stage)
-			beside = "1500 passages"
-		}
+	languages := b.languages()
+
+	for _, size := range []int{10_000, 100_000} {
+		c, name := b.measureWords(languages[0], size)
+		c.measureVectors(name, size, func() string { return languages[0].text(6) })
+		c.finish(name)
 	}
+
+	c, name := b.measureWords(languages[1], 10_000)
+	c.finish(name)
+}
+
+// measureWords loads a collection, and measures it without an embedding model. It returns what the names
+// of its rows begin with.
+func (b *bench) measureWords(l language, size int) (c *collection, name string) {
+	name = fmt.Sprintf("%s, %d passages: ", l.name, size)
+	texts := map[string]string{}
+	for i := range size {
+		texts[strconv.Itoa(i)] = l.text(170)
+	}
+
+	c = b.newCollection(texts, l.split)
+	c.awaitIdle()
+	b.table.add(name+"load", "s", []float64{c.loadTime.Seconds()}, nil, "")
+	b.table.add(name+"CPU of the node for the load and the index", "s", []float64{c.cpu() / 1000}, nil, "")
+	b.table.add(name+"size of the index", "MiB", []float64{c.indexSize()}, nil, "")
+
+	sixWords := func() string { return l.text(6) }
+	c.compare(name+"CPU, keyword, 6 words", "keyword", sixWords)
+	c.compare(name+"CPU, hybrid, no match", "hybrid", l.unknown)
+	c.measureRestart(name, sixWords)
+
+	return c, name
+}
+
+func (c *collection) indexDir() string { return filepath.Join(c.Nodes[0].DataDir, "search") }
+
+// indexSize returns the size of the index files in MiB.
+func (c *collection) indexSize() (size float64) {
+	entries, err := os.ReadDir(c.indexDir())
+	c.b.check(err)
+
+	for _, e := range entries {
+		info, err := e.Info()
+		c.b.check(err)
+		size += float64(info.Size()) / (1 << 20)
+	}
+
+	return size
 }
 
 // compare measures the CPU time of the same queries in the node and in SQLite, without its start.
-func (c *collection) compare(name string, query func() string) {
-	var ours, theirs, target []float64
+func (c *collection) compare(name, mode string, query func() string) {
+	var ours, theirs []float64
+
 	for range c.b.rounds {
 		var queries, statements []string
-		for i := range 40 {
+		for i := range 20 {
 			queries = append(queries, query())
 			statements = append(statements, c.statement("text", queries[i], 5))
 		}
+
 		_, start := c.sqlite()
 		_, all := c.sqlite(statements...)
-		each := max(all-start, 0) / float64(len(queries))
-		ours, theirs, target = append(ours, c.cost(queries...)), append(theirs, each), append(target, 3*each+2)
+		theirs = append(theirs, max(all-start, 0)/float64(len(queries)))
+		ours = append(ours, c.cost(mode, queries...))
 	}
+
 	c.b.table.add(name+" (SQLite)", "ms", theirs, nil, "")
-	c.b.table.add(name, "ms", ours, target, "(3 × SQLite + 2 ms)")
+	c.b.table.add(name, "ms", ours, theirs, "SQLite")
+}
+
+// measureRestart measures the first keyword search after a kill. The node checks its index as soon as it
+// starts, so the figure is all CPU time until the answer, less that of a start without an index.
+func (c *collection) measureRestart(name string, query func() string) {
+	node := c.Nodes[0]
+	start := func() {
+		node.Launch(c.b.stage)
+		node.AwaitReady(c.b.stage)
+		c.tenant.Want(c.b.stage, 404, "GET", "/v1/memory/kb/none", nil)
+	}
+	aside := c.indexDir() + ".aside"
+
+	var ours, theirs []float64
+	for range c.b.rounds {
+		node.Kill(c.b.stage)
+		c.b.check(os.Rename(c.indexDir(), aside))
+		start()
+		bare := c.cpu()
+
+		node.Kill(c.b.stage)
+		c.b.check(os.RemoveAll(c.indexDir()))
+		c.b.check(os.Rename(aside, c.indexDir()))
+		start()
+
+		q := query()
+		c.cost("keyword", q)
+		ours = append(ours, c.cpu()-bare)
+		_, first := c.sqlite(c.statement("text", q, 5))
+		theirs = append(theirs, first)
+	}
+
+	c.b.table.add(name+"CPU, first search after a restart (SQLite)", "ms", theirs, nil, "")
+	c.b.table.add(name+"CPU, first search after a restart", "ms", ours, theirs, "SQLite")
+}
+
+// measureVectors measures searches with an embedding model of 384 dimensions.
+func (c *collection) measureVectors(name string, size int, query func() string) {
+	server := httptest.NewServer(randomEmbeddings(384))
+	defer server.Close()
+
+	c.embedWith("random", server.URL, size)
+	c.b.table.add(name+"size of the index, 384 dimensions", "MiB", []float64{c.indexSize()}, nil, "")
+
+	costs := map[string][]float64{}
+	for range c.b.rounds {
+		var queries []string
+		for range 20 {
+			queries = append(queries, query())
+		}
+		for _, mode := range []string{"keyword", "hybrid", "vector"} {
+			costs[mode] = append(costs[mode], c.cost(mode, queries...))
+		}
+	}
+
+	for _, mode := range []string{"hybrid", "vector"} {
+		c.b.table.add(name+"CPU, "+mode+", 384 dimensions", "ms", costs[mode], costs["keyword"], "keyword")
+	}
+}
+
+// finish records the peak memory since the last restart, and ends the node.
+func (c *collection) finish(name string) {
+	peak, err := harness.PeakRSS(c.Nodes[0].Pid())
+	c.b.check(err)
+
+	c.b.table.add(name+"peak resident memory", "MiB", []float64{float64(peak) / (1 << 20)}, nil, "")
+	c.Nodes[0].Kill(c.b.stage)
 }
 
 // ranking measures nDCG@10 of a search tool on the collection of -cranfield.

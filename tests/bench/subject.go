@@ -58,8 +58,9 @@ func (b *bench) binaryOf(build string) string {
 	return b.baseBinary
 }
 
-func (b *bench) newSubject(build string, nodes int) *subject {
-	cluster := harness.NewCluster(b.stage, b.binaryOf(build), &harness.Starter{}, nodes, "--timing=standard")
+func (b *bench) newSubject(build string, nodes int, flags ...string) *subject {
+	flags = append([]string{"--timing=standard"}, flags...)
+	cluster := harness.NewCluster(b.stage, b.binaryOf(build), &harness.Starter{}, nodes, flags...)
 	s := &subject{Cluster: cluster, build: build}
 	admin := s.Admin(b.stage, 0)
 	quotas := harness.UnlimitedQuotas()

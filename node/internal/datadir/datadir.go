@@ -18,6 +18,7 @@ const (
 	IdentityName = "node.json"
 	StoreName    = "store"
 	TrustName    = "trust"
+	searchName   = "search"
 )
 
 // Error says why a directory can't be used, and what to do about it.
@@ -106,6 +107,15 @@ func (d *Dir) Close() {
 
 // Store returns the path of the store.
 func (d *Dir) Store() string { return filepath.Join(d.Path, StoreName) }
+
+// SearchIndex returns the path of the search index, or "" if the directory has no path, as in a simulation.
+func (d *Dir) SearchIndex() string {
+	if d.Path == "" {
+		return ""
+	}
+
+	return filepath.Join(d.Path, searchName)
+}
 
 // Trust returns the path of a file in the trust folder, or of the folder if name is empty.
 func (d *Dir) Trust(name string) string { return filepath.Join(d.Path, TrustName, name) }

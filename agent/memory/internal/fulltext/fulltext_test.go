@@ -1,21 +1,38 @@
 package fulltext_test
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
+	"github.com/nexixai/agentos/agent/memory/internal/table"
 )
 
-func search(query string, texts ...string) []fulltext.Hit {
-	var x fulltext.Index
+// build returns a builder with a document for each text.
+func build(texts ...string) *fulltext.Builder {
+	var b fulltext.Builder
 	for i, text := range texts {
-		x.Add(new(fulltext.Analyzer), fulltext.Document{Key: strconv.Itoa(i), Texts: []string{text}})
+		b.Add(fulltext.Document{Key: strconv.Itoa(i), Texts: []string{text}})
 	}
-	hits, _ := fulltext.NewSearch(query, nil, fulltext.Sketch{}, 10).Finish(&x)
+
+	return &b
+}
+
+func search(query string, texts ...string) []fulltext.Hit {
+	all := fulltext.Search{Segments: []*fulltext.Segment{build(texts...).Segment()}}
+	hits, _ := all.ByWords(context.Background(), query, 10)
+
 	return hits
 }
 
@@ -49,15 +66,103 @@ func TestSearch_BM25(t *testing.T) {
 	}
 }
 
-// Any text can be analyzed, and is ranked alike inside and outside an index.
+// Any text can be analyzed, and is ranked alike in a file and in memory.
 func FuzzSearch(f *testing.F) {
 	f.Add("ies XB 700 ้ก\xff", "y's xb700 книгами ก้ \u0301東京")
 	f.Fuzz(func(t *testing.T, query, text string) {
-		s := fulltext.NewSearch(query, nil, fulltext.Sketch{}, 10)
-		s.Scan(new(fulltext.Analyzer), fulltext.Document{Key: "0", Texts: []string{text}})
-		want, _ := s.Finish(new(fulltext.Index))
-		if got := search(query, text); !slices.Equal(got, want) {
-			t.Errorf("got %v, want %v", got, want)
+		segment, err := build(text).Write(table.NewDir(""), "file", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got, err := fulltext.Search{Segments: []*fulltext.Segment{segment}}.ByWords(t.Context(), query, 10)
+		if want := search(query, text); err != nil || !slices.Equal(got, want) {
+			t.Errorf("got %v (%v), want %v", got, err, want)
 		}
 	})
+}
+
+// Quantised vectors never change a result: it is that of comparing all vectors, with few exact scores.
+func TestSearch_ByVector(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(r, "seed"), 0))
+		dimensions := rapid.SampledFrom([]int{1, 3, 9, 64, 384, 8192}).Draw(r, "dimensions")
+		spread := rapid.SampledFrom([]float64{0, 0.01, 1, 1000}).Draw(r, "spread")
+		center := rapid.SampledFrom([]float64{-1, 1}).Draw(r, "center")
+		draw := func() []float32 {
+			v := make([]float64, dimensions)
+			sum := 0.0
+			for i := range v {
+				v[i] = center + spread*random.NormFloat64()
+				sum += v[i] * v[i]
+			}
+
+			unit := make([]float32, dimensions)
+			for i := range v {
+				unit[i] = float32(v[i] / math.Sqrt(sum))
+			}
+			return unit
+		}
+
+		query := draw()
+		scores := map[string]float64{}
+		want := fulltext.Top{Limit: rapid.IntRange(1, 10).Draw(r, "limit")}
+		var builders [3]fulltext.Builder
+		for i := range min(300, 100_000/dimensions) {
+			d := fulltext.Document{Key: fmt.Sprintf("%03d", i), Vector: draw()}
+			for k, c := range d.Vector {
+				scores[d.Key] += float64(c) * float64(query[k])
+			}
+			want.Add(fulltext.Hit{Key: d.Key, Score: scores[d.Key]})
+			builders[random.IntN(len(builders))].Add(d)
+		}
+
+		var all fulltext.Search
+		for i := range builders {
+			all.Segments = append(all.Segments, builders[i].Segment())
+		}
+		exact := 0
+		got, err := all.ByVector(t.Context(), query, want.Limit, func(key string) (float64, bool, error) {
+			exact++
+			return scores[key], true, nil
+		})
+		if err != nil || !slices.Equal(got, want.Hits) {
+			r.Fatalf("got %v (%v), want %v", got, err, want.Hits)
+		}
+		if dimensions == 64 && spread == 1000 && exact > 40 {
+			r.Fatalf("got %d exact scores of 300, want at most 40", exact)
+		}
+	})
+}
+
+// Whichever byte of a file is damaged, a search fails or has the right result.
+func TestSegment_Damaged(t *testing.T) {
+	path := t.TempDir()
+	dir := table.NewDir(path)
+	texts := []string{"fox dog", "fox"}
+	if _, err := build(texts...).Write(dir, "file", "label"); err != nil {
+		t.Fatal(err)
+	}
+	whole, err := os.ReadFile(filepath.Join(path, "file"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := search("fox", texts...)
+	for at := range whole {
+		damaged := slices.Clone(whole)
+		damaged[at] ^= 0x81
+		if err := os.WriteFile(filepath.Join(path, "file"), damaged, 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		var got []fulltext.Hit
+		segment, err := fulltext.Load(dir, "file")
+		if err == nil {
+			got, err = fulltext.Search{Segments: []*fulltext.Segment{segment}}.ByWords(t.Context(), "fox", 10)
+		}
+		if _, noticed := errors.AsType[*fulltext.ReadError](err); !noticed && !slices.Equal(got, want) {
+			t.Fatalf("byte %d: got %v (%v), want %v or a ReadError", at, got, err, want)
+		}
+	}
 }
