@@ -63,14 +63,14 @@ build:
 build-race:
 	$(LESS_GC) CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o $(BIN)-race ./cmd/agentos
 
-# What people install, in dist: for each processor a deb, an rpm and a tar, one container image for all, and SHA256SUMS. Built again, they are
-# the same bytes.
+# What people install, in dist: for each processor a deb, an rpm, a tar and a CycloneDX bill of materials, one container image
+# for all, and SHA256SUMS. Built again, they are the same bytes.
 ARCHS      ?= amd64 arm64
 MAINTAINER ?= AgentOS <agentos@localhost>
 PACK        = $(GO) run ./deploy/release -version '$(VERSION)' -time '$(STAMP)' -maintainer '$(MAINTAINER)' -program $(BIN) -out dist
 
 release: binaries
-	$(PACK) -formats deb,rpm,tar,image $(ARCHS:%=bin/linux-%/agentos)
+	$(PACK) -formats deb,rpm,tar,image,bom $(ARCHS:%=bin/linux-%/agentos)
 
 image: binaries
 	$(PACK) -formats image $(ARCHS:%=bin/linux-%/agentos)

@@ -1,5 +1,6 @@
-// Command release makes what people install from binaries of agentos for Linux: for each a deb, an rpm, a tar and a container image, and
-// checksums of all. The same commit gives the same bytes. "make release" and "make image" build the binaries and call it.
+// Command release makes what people install from binaries of agentos for Linux: for each a deb, an rpm, a tar, a container image and a
+// bill of materials, and checksums of all. The same commit gives the same bytes.
+// "make release" and "make image" build the binaries and call it.
 package main
 
 import (
@@ -33,7 +34,7 @@ type release struct {
 func main() {
 	var r release
 	built := flag.String("time", "", "time of the commit, for all files")
-	formats := flag.String("formats", "deb,rpm,tar", "what to make: deb, rpm, tar, image")
+	formats := flag.String("formats", "deb,rpm,tar", "what to make: deb, rpm, tar, image, bom")
 	flag.StringVar(&r.version, "version", "", "version of the release")
 	flag.StringVar(&r.maintainer, "maintainer", "", "who answers for the packages: NAME <ADDRESS>")
 	flag.StringVar(&r.program, "program", "", "an agentos that runs on this machine, which prints the completions")
@@ -108,6 +109,8 @@ func (r *release) pack(binary string) error {
 		switch format {
 		case "tar":
 			err = writeTar(target+".tar.gz", stage, r.built)
+		case "bom":
+			err = r.writeBOM(target+".cdx.json", binary)
 		case "image":
 			var img v1.Image
 			if img, err = r.image(stage, arch); err == nil {
