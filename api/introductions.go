@@ -43,6 +43,7 @@ func (c *call) requestPeering() error {
 		ExpectFingerprint string `json:"expect_fingerprint"`
 		URL               string `json:"url"`
 		TTLSeconds        int64  `json:"ttl_seconds"`
+		AllowFormerName   bool   `json:"allow_former_name"`
 	}
 	if err := c.body(&body); err != nil {
 		return err
@@ -58,6 +59,7 @@ func (c *call) requestPeering() error {
 	}
 	p, index, err := c.s.o.Introductions.Request(c.ctx(), c.actor(), introduction.Request{
 		Organization: body.Organization, Via: body.Via, Fingerprint: body.ExpectFingerprint, URL: body.URL, TTL: ttl,
+		AllowFormerName: body.AllowFormerName,
 	})
 	notes := c.addressWarnings(netscope.Public, body.URL)
 	return c.result(index, err, http.StatusCreated, append([]member{{"peering", p}}, warnings(notes)...)...)

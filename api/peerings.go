@@ -43,6 +43,7 @@ type peeringCreate struct {
 	PeeringID         string `json:"peering_id"`
 	TTLSeconds        int64  `json:"ttl_seconds"`
 	URL               string `json:"url"`
+	AllowFormerName   bool   `json:"allow_former_name"`
 }
 
 // createPeering invites another organisation, or accepts its invitation.
@@ -84,7 +85,8 @@ func (c *call) pair(in *peeringCreate) error {
 	if err != nil {
 		return err
 	}
-	made, replayed, index, err := c.s.o.Peerings.Invite(c.ctx(), c.actor(), pairing.InvitationRequest{PeeringID: in.PeeringID, TTL: ttl, URL: in.URL})
+	request := pairing.InvitationRequest{PeeringID: in.PeeringID, TTL: ttl, URL: in.URL, AllowFormerName: in.AllowFormerName}
+	made, replayed, index, err := c.s.o.Peerings.Invite(c.ctx(), c.actor(), request)
 	if err != nil {
 		return err
 	}
@@ -93,12 +95,16 @@ func (c *call) pair(in *peeringCreate) error {
 	if made.Token != "" {
 		members = append(members, member{"token", made.Token})
 	}
-	members = append(members, warnings(c.addressWarnings(netscope.Public, in.URL))...)
-	return c.reply(c.posted(replayed), members...)
+
+	notes := c.addressWarnings(netscope.Public, in.URL)
+	if in.AllowFormerName {
+		notes = append(notes, c.formerNameWarnings()...)
+	}
+	return c.reply(c.posted(replayed), append(members, warnings(notes)...)...)
 }
 
 func (c *call) acceptPeering(in *peeringCreate) error {
-	request := pairing.AcceptRequest{Token: in.Token, Fingerprint: in.ExpectFingerprint, URL: in.URL}
+	request := pairing.AcceptRequest{Token: in.Token, Fingerprint: in.ExpectFingerprint, URL: in.URL, AllowFormerName: in.AllowFormerName}
 	p, replayed, index, err := c.s.o.Peerings.Accept(c.ctx(), c.actor(), request)
 	c.audited = err != nil
 	return c.result(index, err, c.posted(replayed), append([]member{{"peering", p}}, warnings(c.acceptanceWarnings(p, ""))...)...)
@@ -129,7 +135,8 @@ func (c *call) getPeering() error {
 	}
 
 	c.edition(p.UpdatedAt)
-	return c.result(index, nil, http.StatusOK, append([]member{{"peering", p}}, warnings(c.omittedAgentWarnings(p))...)...)
+	notes := slices.Concat(c.omittedAgentWarnings(p), c.remainingDataWarnings(p, index))
+	return c.result(index, nil, http.StatusOK, append([]member{{"peering", p}}, warnings(notes)...)...)
 }
 
 // findPeering reads a peering by its id, by the other organisation's name, or else by the id of a

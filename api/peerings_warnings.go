@@ -66,3 +66,42 @@ func (c *call) acceptanceWarnings(p *registry.Peering, ingress string) []string 
 	}
 	return c.addressWarnings(partner, ingress)
 }
+
+// remainingDataWarnings names the tenants that keep the data of a revoked peering. index is that of the
+// read of p.
+func (c *call) remainingDataWarnings(p *registry.Peering, index uint64) []string {
+	if p.State != registry.PeeringRevoked {
+		return nil
+	}
+
+	var hosts []string
+	_ = c.s.o.Store.View(c.ctx(), storage.Read{MinIndex: index}, func(r storage.Snapshot) (err error) {
+		hosts, err = registry.HostingTenants(r, *p)
+		return err // a warning is no reason to fail
+	})
+	if len(hosts) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The runs and the private memory of %s stay in these tenants: %s. A retention period deletes "+
+		"the runs; deleting a tenant deletes both.", p.Organization, fault.Enumerate(hosts))}
+}
+
+// formerNameWarnings says whose data an invitation with allow_former_name opens to its holder.
+func (c *call) formerNameWarnings() (out []string) {
+	const most = 20
+
+	_ = c.s.o.Store.View(c.ctx(), storage.Read{MinIndex: c.index}, func(r storage.Snapshot) error {
+		revoked, err := registry.RevokedPeerings(r)
+		slices.SortFunc(revoked, func(a, b registry.Peering) int { return b.UpdatedAt.Compare(a.UpdatedAt) })
+
+		for _, p := range revoked[:min(len(revoked), most)] {
+			hosts, _ := registry.HostingTenants(r, p) // a warning is no reason to fail
+			if len(hosts) > 0 {
+				out = append(out, fmt.Sprintf("Whoever accepts this invitation as %s can be granted the private memory of the "+
+					"revoked peering %s, in these tenants: %s.", p.Organization, p.ID, fault.Enumerate(hosts)))
+			}
+		}
+		return err
+	})
+	return out
+}

@@ -247,7 +247,13 @@ var samples = map[string]sample{
 	"GET /v1/webhooks/{webhook_id}/deliveries":                          {status: 200, viewer: closed, foreign: "webhook_id"},
 	"POST /v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver": {status: 200, viewer: closed, foreign: "delivery_id"},
 
-	"POST /v1/federation/offers":                                {status: 404, viewer: closed, body: `{"offer":{"agent_id":"agt_a","organization":"globex"}}`}, // not paired
+	"POST /v1/federation/offers":                                         {status: 404, viewer: closed, body: `{"offer":{"agent_id":"agt_a","organization":"globex"}}`}, // not paired
+	"GET /v1/federation/grants":                                          {status: 200, viewer: reads},
+	"GET /v1/federation/grants/{organization}/{partner_tenant_id}":       {status: 404, viewer: reads, foreign: "partner_tenant_id"},
+	"PUT /v1/federation/grants/{organization}/{partner_tenant_id}":       {status: 409, viewer: closed, body: `{"grant":{}}`}, // not paired
+	"POST /v1/federation/grants/{organization}/{partner_tenant_id}:plan": {status: 409, viewer: closed, body: `{"grant":{}}`},
+	"DELETE /v1/federation/grants/{organization}/{partner_tenant_id}":    {status: 404, viewer: closed},
+
 	"GET /v1/federation/offers":                                 {status: 200, viewer: reads},
 	"GET /v1/federation/offers/{offer_id}":                      {status: 404, viewer: reads, foreign: "offer_id"},
 	"DELETE /v1/federation/offers/{offer_id}":                   {status: 404, viewer: closed},
@@ -318,7 +324,7 @@ func eachRoute(t *testing.T, test func(t *testing.T, w *world, r api.Route, s sa
 			values := map[string]string{
 				"run_id": runID, "agent_id": "agt_a", "tool_id": "tool.mine", "ns": "notes", "key": "k", "model_id": "builtin/echo-1",
 				"policy_id": "pol_a", "id": "tnt_a", "key_id": keyID, "organization": "globex", "stack_id": "stk_a", "conversation_id": "cnv_a", "peering_id": "prg_a", "route_id": "rte_a",
-				"name": "stack-a", "secret_id": "jsc_a", "offer_id": "ofr_a", "tier": "fast", "tenant_id": "tnt_a",
+				"name": "stack-a", "secret_id": "jsc_a", "offer_id": "ofr_a", "partner_tenant_id": "tnt_b", "tier": "fast", "tenant_id": "tnt_a",
 			}
 			if strings.Contains(r.Template, "/backends/") {
 				s.body = w.connect(values["name"], s.body)
@@ -482,7 +488,7 @@ func TestRoutes_Foreign(t *testing.T) {
 		}
 		if s.foreign == "" {
 			for _, name := range params(r.Template) {
-				if name != "ns" && name != "model_id" && name != "stack_id" && name != "organization" && name != "peering_id" && name != "secret_id" && name != "offer_id" && name != "issuer_id" && name != "name" && name != "tier" && r.Method != http.MethodPut && !r.Open {
+				if name != "ns" && name != "model_id" && name != "stack_id" && name != "organization" && name != "peering_id" && name != "secret_id" && name != "offer_id" && name != "partner_tenant_id" && name != "issuer_id" && name != "name" && name != "tier" && r.Method != http.MethodPut && !r.Open {
 					t.Errorf("nothing is said of whose {%s} may be asked for", name)
 				}
 			}

@@ -30,6 +30,7 @@ const (
 	PeersRead     Scope = "peers:read"
 	OffersUse     Scope = "offers:use"
 	TenantsAdmin  Scope = "tenants:admin"
+	GrantsWrite   Scope = "grants:write"
 	PlatformRead  Scope = "platform:read"
 	PlatformAdmin Scope = "platform:admin"
 )
@@ -102,14 +103,15 @@ type Auth struct {
 	HomeTenantID string `json:"-"`
 }
 
-// Has reports whether a holds scope s. TenantsAdmin includes OffersUse, and PlatformAdmin includes PlatformRead.
+// Has reports whether a holds scope s. TenantsAdmin includes OffersUse, and PlatformAdmin includes
+// PlatformRead and GrantsWrite.
 func (a *Auth) Has(s Scope) bool {
 	switch {
 	case slices.Contains(a.Scopes, s):
 		return true
 	case s == OffersUse:
 		return a.Has(TenantsAdmin)
-	case s == PlatformRead:
+	case s == PlatformRead, s == GrantsWrite:
 		return a.Has(PlatformAdmin)
 	}
 	return false

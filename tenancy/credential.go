@@ -143,9 +143,9 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 	if err := validMember(k.Roles, k.AgentIDs); err != nil {
 		return k, err
 	}
-	given := ScopesOf(k.Roles)
-	k.Scopes = given
+	k.Scopes = ScopesOf(k.Roles)
 	if c.Scopes != nil {
+		given := AssignableScopes(k.Roles)
 		if i := slices.IndexFunc(c.Scopes, func(s Scope) bool { return !slices.Contains(given, s) }); i >= 0 {
 			return k, fault.Invalid(fmt.Sprintf("scopes[%d]", i), "Each scope must be allowed by at least one of the key's roles.")
 		}

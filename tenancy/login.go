@@ -53,11 +53,10 @@ func (r *Rights) CheckGrant(by *Auth) error {
 
 // Granted returns the scopes that r comes to.
 func (r *Rights) Granted() []Scope {
-	scopes := ScopesOf(r.Roles)
 	if r.Scopes == nil {
-		return scopes
+		return ScopesOf(r.Roles)
 	}
-	return slices.DeleteFunc(scopes, func(s Scope) bool { return !slices.Contains(r.Scopes, s) })
+	return slices.DeleteFunc(AssignableScopes(r.Roles), func(s Scope) bool { return !slices.Contains(r.Scopes, s) })
 }
 
 // ValidName reports whether a text can be the name that others see of a principal.

@@ -11,7 +11,7 @@ import (
 var allScopes = [...]Scope{
 	RunsCreate, RunsRead, RunsCancel, RunsForward, AgentsRead, AgentsWrite, ToolsInvoke, ToolsWrite, ToolsServe, CallsApprove, MemoryRead, MemoryWrite,
 	ModelsInvoke, ModelsList, PolicyCheck, EventsRead, EventsIngest, PeersRead, OffersUse, TenantsAdmin,
-	PlatformRead, PlatformAdmin,
+	GrantsWrite, PlatformRead, PlatformAdmin,
 }
 
 // ScopesOf returns every scope that at least one of the roles grants, in the order of the API contract. Unknown roles grant none.
@@ -25,12 +25,24 @@ func ScopesOf(roles []Role) []Scope {
 	return scopes
 }
 
+// AssignableScopes returns the scopes to which a credential with the roles may be narrowed, in the order of
+// the API contract. Beyond ScopesOf, they have GrantsWrite, which platform admins hold without listing it.
+func AssignableScopes(roles []Role) []Scope {
+	given := ScopesOf(roles)
+	if !slices.Contains(roles, RolePlatformAdmin) {
+		return given
+	}
+	return slices.Insert(given, slices.Index(given, TenantsAdmin)+1, GrantsWrite)
+}
+
 func (r Role) gives(s Scope) bool {
 	switch s { // administrators hold these by Auth.Has
 	case OffersUse:
 		return r == RoleTenantCustomer
 	case PlatformRead:
 		return r == RolePlatformViewer
+	case GrantsWrite:
+		return false
 	}
 
 	switch r {

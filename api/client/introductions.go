@@ -69,6 +69,9 @@ type NewPeeringRequest struct {
 	URL string `json:"url,omitempty"`
 	// TTLSeconds is at most 7 days, which is also the default.
 	TTLSeconds int64 `json:"ttl_seconds,omitempty"`
+	// AllowFormerName allows an organisation that has a former peer's name, but another CA. It can then
+	// read that peer's private memory.
+	AllowFormerName bool `json:"allow_former_name,omitempty"`
 }
 
 // RequestAcceptance has the parameters of AcceptPeeringRequest.
@@ -79,6 +82,9 @@ type RequestAcceptance struct {
 	URL string `json:"url,omitempty"`
 	// OwnURL, unless "", is that of this cluster's ingress, for another side that can't be reached.
 	OwnURL string `json:"own_url,omitempty"`
+	// AllowFormerName allows an organisation that has a former peer's name, but another CA. It can then
+	// read that peer's private memory.
+	AllowFormerName bool `json:"allow_former_name,omitempty"`
 }
 
 const peeringRequests = "/v1/federation/peering-requests"

@@ -50,6 +50,7 @@ func schemaNames() map[string]string {
 		"MemoryQuery":        "MemorySearch",
 		"MemoryResult":       "MemoryResults.results",
 		"NewOffer":           "OfferAddRequest.offer",
+		"NewPeering":         "PeeringWish",
 		"NewPeeringRequest":  "PeeringRequestCreate",
 		"OfferUse":           "OfferUseRequest.use",
 		"OpenCall":           "Call",
@@ -159,6 +160,9 @@ func testReadOnly(t *testing.T, schemas openapi3.Schemas) {
 	for _, k := range resourcekind.All() {
 		name := strings.ToUpper(k.Noun[:1]) + k.Noun[1:]
 		put := cmp.Or(map[string]string{"ruleset": "RulesetRequest", "route": "RoutePutRequest"}[k.Noun], name+"Put")
+		if k.Noun == "grant" { // the schema Grant is that of a peering's exports
+			name = "GrantDefinition"
+		}
 		writable := properties(findSchema(t, schemas, put+"."+k.Noun))
 		want := slices.DeleteFunc(slices.Sorted(maps.Keys(properties(schemas[name].Value))), func(field string) bool {
 			return field == k.IDField || writable[field] != nil && field != "tenant_id" // a put may repeat its tenant

@@ -107,14 +107,7 @@ func (c *Client) InvitePeer(ctx context.Context, peeringID string, ttl time.Dura
 // InvitePeerAt is like InvitePeer for a cluster behind an ingress: the other side connects to url,
 // unless that is "".
 func (c *Client) InvitePeerAt(ctx context.Context, peeringID string, ttl time.Duration, url string) (*Invitation, error) {
-	body := map[string]any{"ttl_seconds": ttlSeconds(ttl)}
-	if url != "" {
-		body["url"] = url
-	}
-	if peeringID != "" {
-		body["peering_id"] = peeringID
-	}
-	return whole[Invitation](ctx, c, Request{Method: http.MethodPost, Path: "/v1/federation/peerings", Body: body})
+	return c.CreateInvitation(ctx, NewPeering{PeeringID: peeringID, TTLSeconds: ttlSeconds(ttl), URL: url})
 }
 
 // AcceptPeer accepts another cluster's invitation. If fingerprint isn't "", the inviter's CA certificate must match it.
@@ -125,14 +118,32 @@ func (c *Client) AcceptPeer(ctx context.Context, token, fingerprint string) (*Pe
 // AcceptPeerAt is like AcceptPeer, but connects to url, unless that is "", instead of what the
 // invitation names.
 func (c *Client) AcceptPeerAt(ctx context.Context, token, fingerprint, url string) (*Peering, error) {
-	body := map[string]any{"token": token}
-	if url != "" {
-		body["url"] = url
-	}
-	if fingerprint != "" {
-		body["expect_fingerprint"] = fingerprint
-	}
-	return request[Peering](ctx, c, Request{Method: http.MethodPost, Path: "/v1/federation/peerings", Body: body, Slow: true}, "peering")
+	return c.AcceptInvitation(ctx, NewPeering{Token: token, ExpectFingerprint: fingerprint, URL: url})
+}
+
+// NewPeering has all parameters of an invitation, or of its acceptance.
+type NewPeering struct {
+	// PeeringID and TTLSeconds are for CreateInvitation.
+	PeeringID  string `json:"peering_id,omitempty"`
+	TTLSeconds int64  `json:"ttl_seconds,omitempty"`
+	// Token and ExpectFingerprint are for AcceptInvitation.
+	Token             string `json:"token,omitempty"`
+	ExpectFingerprint string `json:"expect_fingerprint,omitempty"`
+	// URL, unless "", is that of the inviter's ingress.
+	URL string `json:"url,omitempty"`
+	// AllowFormerName allows an organisation that has a former peer's name, but another CA. It can then
+	// read that peer's private memory.
+	AllowFormerName bool `json:"allow_former_name,omitempty"`
+}
+
+// CreateInvitation is InvitePeer with all parameters.
+func (c *Client) CreateInvitation(ctx context.Context, p NewPeering) (*Invitation, error) {
+	return whole[Invitation](ctx, c, Request{Method: http.MethodPost, Path: "/v1/federation/peerings", Body: p})
+}
+
+// AcceptInvitation is AcceptPeer with all parameters.
+func (c *Client) AcceptInvitation(ctx context.Context, p NewPeering) (*Peering, error) {
+	return request[Peering](ctx, c, Request{Method: http.MethodPost, Path: "/v1/federation/peerings", Body: p, Slow: true}, "peering")
 }
 
 // Peerings lists the peerings in all states.

@@ -11,6 +11,7 @@ import (
 // The kinds of objects.
 const (
 	kindAgent    = "agent"
+	kindGrant    = "grant"
 	kindModel    = "model"
 	kindOffer    = "offer"
 	kindRoute    = "route"
@@ -67,6 +68,10 @@ func References(kind string, definition json.RawMessage) (refs []Object) {
 		add(kindTool, req.Tooling.RequireApproval...)
 	case kindWebhook:
 		add(kindAgent, decoded[client.Webhook](definition).AgentIDs...)
+	case kindGrant:
+		for _, o := range decoded[client.GrantDefinition](definition).Offers {
+			add(kindAgent, o.AgentID)
+		}
 	case kindOffer:
 		add(kindAgent, decoded[client.Offer](definition).AgentID)
 	}

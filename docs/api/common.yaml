@@ -415,6 +415,7 @@ components:
         - peers:read
         - offers:use
         - tenants:admin
+        - grants:write
         - platform:read
         - platform:admin
     Role:

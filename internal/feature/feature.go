@@ -33,6 +33,13 @@ const ShortLease Feature = 22
 // release would refuse as unknown.
 const Viewers Feature = 22
 
+// GrantDefinitions covers the commands that put and delete a grant together with its offers, and the
+// set that a grant belongs to.
+const GrantDefinitions Feature = 22
+
+// MemoryBatches covers the command that puts and deletes many values of memory at once.
+const MemoryBatches Feature = 22
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

@@ -25,6 +25,7 @@ func All() []Kind {
 			"status", "paused_because", "principal_id", "last_run_id", "skips", "next_at", "hook_url",
 		)},
 		{"webhook", "/v1/webhooks", "webhook_id", readOnly("status", "paused_because", "secret", "dropped_events", "dropped_since", "drops_events")},
+		{"grant", "/v1/federation/grants", "grant_id", []string{"etag", "tenant_id"}},
 	}
 }
 

@@ -30,6 +30,8 @@ type Request struct {
 	URL string
 	// TTL is at most Validity, which is also the default.
 	TTL time.Duration
+	// AllowFormerName allows an organisation that has a former peer's name, but another CA.
+	AllowFormerName bool
 }
 
 // Request sends an invitation that is bound to an organisation's card, and returns its peering.
@@ -54,7 +56,7 @@ func (s *Service) Request(ctx context.Context, by tenancy.Actor, r Request) (*re
 				peeringID = all[i].ID
 			}
 		}
-		return cmp.Or(err, registry.CanPair(snap, partyOf(card)))
+		return cmp.Or(err, registry.CanPair(snap, partyOf(card), r.AllowFormerName))
 	})
 	if err != nil {
 		return nil, 0, err
@@ -70,7 +72,7 @@ func (s *Service) Request(ctx context.Context, by tenancy.Actor, r Request) (*re
 	}
 	return s.store(ctx, by, inv, registry.Introduction{
 		Organization: card.Organization, Fingerprint: card.Fingerprint, Via: via.Organization, Verified: r.Fingerprint != "",
-	})
+	}, r.AllowFormerName)
 }
 
 // findCard fetches the card that r means, so that the answer doesn't depend on what this node has seen.
@@ -134,11 +136,11 @@ func (s *Service) newInvitation(peeringID, url string, expires time.Time) (trust
 
 // store records a bound invitation.
 func (s *Service) store(
-	ctx context.Context, by tenancy.Actor, inv trust.Invitation, to registry.Introduction,
+	ctx context.Context, by tenancy.Actor, inv trust.Invitation, to registry.Introduction, allowFormerName bool,
 ) (*registry.Peering, uint64, error) {
 	done, index, err := s.o.Commands.Invite.Do(ctx, s.o.Store, id.New(id.Command), registry.NewInvitation{
 		ID: id.New(id.Command), PeeringID: inv.PeeringID, Key: inv.Key(), ExpiresAt: inv.ExpiresAt, Introduction: &to,
-		By: by.ForPlatform(),
+		By: by.ForPlatform(), AllowFormerName: allowFormerName,
 	})
 	return &done.Peering, index, err
 }
@@ -167,6 +169,8 @@ type Acceptance struct {
 	// URL, unless "", is that of the other side's ingress, and OwnURL that of this cluster's.
 	URL    string `json:"url"`
 	OwnURL string `json:"own_url"`
+	// AllowFormerName allows an organisation that has a former peer's name, but another CA.
+	AllowFormerName bool `json:"allow_former_name"`
 }
 
 // Accept pairs with an organisation that has asked for it. If that one can't be reached, Accept invites
@@ -197,14 +201,14 @@ func (s *Service) Accept(
 	if a.URL != "" || reachable(&inv) {
 		by.Idem = nil // a repeated call finds no open request
 		p, _, index, err := s.o.Pairing.Accept(ctx, by, pairing.AcceptRequest{
-			Token: q.Invitation, Fingerprint: want, URL: a.URL, Signer: s.o.Signer,
+			Token: q.Invitation, Fingerprint: want, URL: a.URL, Signer: s.o.Signer, AllowFormerName: a.AllowFormerName,
 		})
 		if err == nil || fault.Of(err).Details["service"] != "federation" {
 			return p, index, err
 		}
 		unreached = fault.Of(err).Message
 	}
-	p, index, err := s.answer(ctx, by, q, inv.Party, a.OwnURL)
+	p, index, err := s.answer(ctx, by, q, inv.Party, a)
 	if f := fault.Of(err); f != nil && f.Code != fault.Internal {
 		err = fault.New(fault.Conflict, "Pairing failed in both directions. Outbound: %s Inbound: %s",
 			unreached, f.Message).Because(err)
@@ -236,10 +240,10 @@ func (s *Service) findRequest(ctx context.Context, organization, fingerprint str
 
 // answer invites the sender of a request, who accepts before the introducer responds.
 func (s *Service) answer(
-	ctx context.Context, by tenancy.Actor, q *registry.StoredRequest, asker trust.Party, url string,
+	ctx context.Context, by tenancy.Actor, q *registry.StoredRequest, asker trust.Party, a Acceptance,
 ) (*registry.Peering, uint64, error) {
 	now := time.Now()
-	inv, err := s.newInvitation(q.PeeringID, url, now.Add(min(q.ExpiresAt.Sub(now), time.Hour)))
+	inv, err := s.newInvitation(q.PeeringID, a.OwnURL, now.Add(min(q.ExpiresAt.Sub(now), time.Hour)))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -247,12 +251,12 @@ func (s *Service) answer(
 		return nil, 0, fault.Invalid("own_url",
 			"This cluster has no address that the other organisation can connect to; set own_url to the URL of its ingress.")
 	}
-	err = s.o.Store.View(ctx, latest(), func(snap storage.Snapshot) error { return registry.CanPair(snap, asker) })
+	err = s.o.Store.View(ctx, latest(), func(snap storage.Snapshot) error { return registry.CanPair(snap, asker, a.AllowFormerName) })
 	if err != nil {
 		return nil, 0, err
 	}
 	to := registry.Introduction{Organization: q.Organization, Fingerprint: q.Fingerprint, Via: q.Via, Verified: true}
-	if _, _, err := s.store(ctx, by, inv, to); err != nil {
+	if _, _, err := s.store(ctx, by, inv, to, a.AllowFormerName); err != nil {
 		return nil, 0, err
 	}
 	via, _ := s.o.Peerings.ByID(q.ViaPeeringID)

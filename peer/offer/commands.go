@@ -19,6 +19,9 @@ type Commands struct {
 	routes *placement.Commands
 	add    storage.Call[addArgs, Added]
 	remove storage.Call[removeArgs, struct{}]
+
+	putGrant    storage.Call[putGrantArgs, GrantChange]
+	deleteGrant storage.Call[deleteGrantArgs, struct{}]
 }
 
 // Define adds the package's commands to reg. agents and routes must belong to the same registry.
@@ -26,6 +29,8 @@ func Define(reg *storage.Registry, agents *agent.Commands, routes *placement.Com
 	c := &Commands{agents: agents, routes: routes}
 	c.add = storage.Define(reg, "offer.add", c.evalAdd)
 	c.remove = storage.Define(reg, "offer.remove", evalRemove)
+	c.putGrant = storage.Define(reg, "grant.put", c.evalPutGrant)
+	c.deleteGrant = storage.Define(reg, "grant.delete", evalDeleteGrant)
 	reg.Declare(agent.OnDelete(removeAll))
 	return c
 }

@@ -43,6 +43,8 @@ type AcceptRequest struct {
 	Fingerprint string
 	// URL, unless "", is that of the inviter's web listener, and replaces what the invitation names.
 	URL string
+	// AllowFormerName allows an organisation that has a former peer's name, but another CA.
+	AllowFormerName bool
 	// Signer, unless nil, signs the request to the inviter, as a bound invitation demands.
 	Signer interface {
 		Sign(statement []byte) (trust.Signature, error)
@@ -89,7 +91,7 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 	}
 	record := registry.PeeringAccept{
 		ID: id.New(id.Command), PeeringID: inv.PeeringID, Inviter: inv.Party, By: by.ForPlatform(), Request: registry.NewRequest(by, request...),
-		URL: cmp.Or(r.URL, inv.URL),
+		URL: cmp.Or(r.URL, inv.URL), AllowFormerName: r.AllowFormerName,
 	}
 	addresses := slices.DeleteFunc(slices.Clone(inv.Addresses), func(address string) bool { return !dialable(address) })
 	if record.URL != "" {
@@ -116,7 +118,7 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 		return nil, false, 0, err
 	}
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(snap storage.Snapshot) error {
-		return registry.CanAccept(snap, inv.PeeringID, inv.Party)
+		return registry.CanAccept(snap, inv.PeeringID, inv.Party, r.AllowFormerName)
 	})
 	switch {
 	case err == nil && !s.o.Now().Before(inv.ExpiresAt):

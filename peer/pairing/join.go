@@ -110,6 +110,11 @@ func (s *Service) refuse(source, correlationID string, r *JoinRequest, err error
 	if f.Code == fault.Forbidden {
 		return notAccepted()
 	}
+	if f.Details[registry.FormerPeeringDetail] != nil { // the reason names our tenants
+		return fault.New(fault.Conflict,
+			"The inviter had a peer with your name, but another CA. Ask its operator to read the reason in the audit log, and "+
+				"to send an invitation from 'agentos peerings create --yes-really'.")
+	}
 	return err
 }
 

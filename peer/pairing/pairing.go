@@ -85,6 +85,8 @@ type InvitationRequest struct {
 	TTL       time.Duration
 	// URL is that of this cluster's web listeners at their ingress; "" means that the nodes are dialled directly.
 	URL string
+	// AllowFormerName allows an organisation that has a former peer's name, but another CA.
+	AllowFormerName bool
 }
 
 // Invite creates an invitation. A replay of a request with an idempotency key returns the peering without the invitation's text.
@@ -107,6 +109,9 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 	if w.URL != "" {
 		request = append(request, w.URL)
 	}
+	if w.AllowFormerName {
+		request = append(request, "allow_former_name")
+	}
 	peeringID := w.PeeringID
 	if peeringID == "" {
 		peeringID = id.New(id.Peering)
@@ -119,6 +124,7 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 	changeID := id.New(id.Command)
 	done, index, err := s.o.Commands.Invite.Do(ctx, s.o.Store, id.New(id.Command), registry.NewInvitation{
 		ID: changeID, PeeringID: peeringID, Key: inv.Key(), ExpiresAt: inv.ExpiresAt, By: by.ForPlatform(), Request: registry.NewRequest(by, request...),
+		AllowFormerName: w.AllowFormerName,
 	})
 	if err != nil {
 		return nil, false, 0, err

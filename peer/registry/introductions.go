@@ -78,8 +78,8 @@ func (p *Peering) Awaits(organization, fingerprint string) bool {
 }
 
 // CanPair returns an error if a peering with other is impossible.
-func CanPair(r storage.Reader, other trust.Party) error {
-	_, err := canPair(r, "", &other)
+func CanPair(r storage.Reader, other trust.Party, allowFormerName bool) error {
+	_, err := canPair(r, "", &other, allowFormerName)
 	return err
 }
 

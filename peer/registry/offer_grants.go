@@ -18,14 +18,27 @@ func PutOffer(tx storage.Tx, by tenancy.By, p *Peering, o *Offer, g Grant) error
 		return fault.New(fault.Conflict, "The limit of %d offers to %s has been reached; delete an offer first.",
 			MaxOffers, p.Organization)
 	}
+	if err := o.Put(tx, by); err != nil {
+		return err
+	}
+	return putGrant(tx, by, p, g)
+}
+
+// Put stores an offer, and leaves its grant as it is. It must be part of a command.
+func (o *Offer) Put(tx storage.Tx, by tenancy.By) error {
 	tx.Set(offerIndex+o.Position(), nil)
 	if err := o.Save(tx); err != nil {
 		return err
 	}
-	if err := o.audit(tx, by, "offer.put"); err != nil {
+	return o.audit(tx, by, "offer.put")
+}
+
+// Withdraw deletes an offer, and leaves its grant as it is. It must be part of a command.
+func (o *Offer) Withdraw(tx storage.Tx, by tenancy.By) error {
+	if err := o.delete(tx, by); err != nil {
 		return err
 	}
-	return putGrant(tx, by, p, g)
+	return o.keepPrivateMemory(tx)
 }
 
 // RemoveOffer deletes an offer, and takes its agent out of the partner's grant. The grant itself
@@ -48,23 +61,6 @@ func RemoveOffer(tx storage.Tx, by tenancy.By, o *Offer) error {
 
 	g.Agents = slices.DeleteFunc(slices.Clone(g.Agents), func(agentID string) bool { return agentID == o.AgentID })
 	return putGrant(tx, by, &p, g)
-}
-
-// putGrant creates or replaces one grant of p, and leaves the others as they are, also those into
-// tenants that have been deleted.
-func putGrant(tx storage.Tx, by tenancy.By, p *Peering, g Grant) error {
-	exports := slices.Clone(p.Exports)
-	if i := slices.IndexFunc(exports, func(old Grant) bool { return old.TenantID == g.TenantID }); i >= 0 {
-		exports[i] = g
-	} else {
-		exports = append(exports, g)
-	}
-	if err := ValidateExports(exports); err != nil {
-		return err
-	}
-	change := PeeringChange{PeeringID: p.ID, By: tenancy.By{Principal: by.Principal, CorrelationID: by.CorrelationID}}
-	_, err := set(tx, &change, "peering.exports", func(p *Peering) *[]Grant { return &p.Exports }, exports)
-	return err
 }
 
 // Withhold changes a stored offer so that it withholds its journal. It must be part of a command.

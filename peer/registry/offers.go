@@ -174,6 +174,7 @@ func declareOffers(reg *storage.Registry) {
 	tenancy.DeclareExported(reg, "offer", "tenant/{tenant}/offers/{agent}/{peering}/{partner}",
 		tenancy.ExportJSON(tenancy.Whole[Offer]))
 	tenancy.Derived.Declare(reg, offerIndex+"{peering}/{partner}/{agent}/{tenant}")
+	tenancy.Derived.Declare(reg, grantSetPattern)
 	tenancy.Platform.Declare(reg, grantMemoryKeys+"{peering}")
 }
 

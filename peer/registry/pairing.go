@@ -25,6 +25,8 @@ const (
 type invitation struct {
 	Key       []byte    `json:"key"`
 	ExpiresAt time.Time `json:"expires_at"`
+	// AllowFormerName admits an organisation that has a former peer's name, but another CA.
+	AllowFormerName bool `json:"allow_former_name,omitempty"`
 }
 
 // NewInvitation is an invitation to be stored.
@@ -37,6 +39,8 @@ type NewInvitation struct {
 	Request   Request    `json:"asked"`
 	// Introduction binds the invitation, which may then replace an open one for the same organisation.
 	Introduction *Introduction `json:"introduction,omitempty"`
+	// AllowFormerName admits an organisation that has a former peer's name, but another CA.
+	AllowFormerName bool `json:"allow_former_name,omitempty"`
 }
 
 func invite(tx storage.Tx, n NewInvitation) (done PeeringResult, err error) {
@@ -79,7 +83,8 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 	if err := deleteOldInvitations(tx); err != nil {
 		return err
 	}
-	if err := jsonkv.Set(tx, invitationKeys+n.PeeringID, invitation{Key: n.Key, ExpiresAt: n.ExpiresAt}); err != nil {
+	kept := invitation{Key: n.Key, ExpiresAt: n.ExpiresAt, AllowFormerName: n.AllowFormerName}
+	if err := jsonkv.Set(tx, invitationKeys+n.PeeringID, kept); err != nil {
 		return err
 	}
 	expires := n.ExpiresAt
@@ -91,6 +96,9 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 	details := map[string]any{"expires_at": expires.UTC().Format(time.RFC3339)}
 	if i := n.Introduction; i != nil {
 		details["organization"], details["fingerprint"], details["via"] = i.Organization, i.Fingerprint, i.Via
+	}
+	if n.AllowFormerName {
+		details["allow_former_name"] = true
 	}
 	return putPeering(tx, &p, n.By, "peering.invite", details)
 }
@@ -160,7 +168,7 @@ func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 		}
 		return refused("it was already used by cluster " + p.ClusterID + " of " + p.TrustDomain)
 	}
-	if err := pair(tx, &p, j.Accepter, j.Bundle); err != nil {
+	if err := pair(tx, &p, j.Accepter, j.Bundle, kept.AllowFormerName); err != nil {
 		return PeeringResult{}, err
 	}
 	p.InvitationExpiresAt, p.Fingerprints.Ours = nil, ours
@@ -187,7 +195,7 @@ func own(r storage.Reader) (c Cluster, fingerprint string, err error) {
 }
 
 // pair makes p the active peering with other, whose CA is bundle.
-func pair(tx storage.Tx, p *Peering, other trust.Party, bundle []byte) error {
+func pair(tx storage.Tx, p *Peering, other trust.Party, bundle []byte, allowFormerName bool) error {
 	if len(bundle) > maxBundle {
 		return fault.Invalid("bundle", "A CA bundle must be at most %d bytes.", maxBundle)
 	}
@@ -199,7 +207,7 @@ func pair(tx storage.Tx, p *Peering, other trust.Party, bundle []byte) error {
 		return fault.Invalid("bundle",
 			"Cannot pair: the peer's CA certificate does not match its declared trust domain and fingerprint.")
 	}
-	ours, err := canPair(tx, p.ID, &other)
+	ours, err := canPair(tx, p.ID, &other, allowFormerName)
 	if err != nil {
 		return err
 	}
@@ -211,7 +219,7 @@ func pair(tx storage.Tx, p *Peering, other trust.Party, bundle []byte) error {
 
 // canPair returns an error if a peering with other is impossible: because other is this very cluster, or conflicts with its
 // names, or because there is already a live peering with it. It also returns this cluster's CA fingerprint.
-func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours string, err error) {
+func canPair(r storage.Reader, peeringID string, other *trust.Party, allowFormerName bool) (ours string, err error) {
 	c, ours, err := own(r)
 	switch {
 	case err != nil:
@@ -244,7 +252,11 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 			return "", refusal.With("peering_id", q.ID)
 		}
 	}
-	return ours, nil
+
+	if allowFormerName {
+		return ours, nil
+	}
+	return ours, checkFormerName(r, other, some)
 }
 
 // cellAdvice says how an organisation gets a second cluster that can be paired.
@@ -263,6 +275,8 @@ type PeeringAccept struct {
 	URL       string      `json:"url,omitempty"` // replaces the inviter's addresses
 	By        tenancy.By  `json:"by"`
 	Request   Request     `json:"asked"`
+	// AllowFormerName accepts an inviter that has a former peer's name, but another CA.
+	AllowFormerName bool `json:"allow_former_name,omitempty"`
 }
 
 func accept(tx storage.Tx, a PeeringAccept) (PeeringResult, error) {
@@ -270,7 +284,7 @@ func accept(tx storage.Tx, a PeeringAccept) (PeeringResult, error) {
 }
 
 func (a *PeeringAccept) apply(tx storage.Tx) error {
-	if err := CanAccept(tx, a.PeeringID, a.Inviter); err != nil {
+	if err := CanAccept(tx, a.PeeringID, a.Inviter, a.AllowFormerName); err != nil {
 		return err
 	}
 	if err := a.Inviter.Validate(); err != nil {
@@ -284,7 +298,7 @@ func (a *PeeringAccept) apply(tx storage.Tx) error {
 	if p.Imports == nil || validGrants("imports", p.Imports) != nil { // from a newer version; the inviter has already agreed
 		p.Imports = []Grant{}
 	}
-	if err := pair(tx, &p, a.Inviter, a.Bundle); err != nil {
+	if err := pair(tx, &p, a.Inviter, a.Bundle, true); err != nil { // CanAccept has checked the name
 		return err
 	}
 	if a.URL != "" {
@@ -293,16 +307,28 @@ func (a *PeeringAccept) apply(tx storage.Tx) error {
 			return err
 		}
 	}
-	return putPeering(tx, &p, a.By, "peering.accept", pairDetails(&p))
+
+	details := pairDetails(&p)
+	if a.AllowFormerName {
+		details["allow_former_name"] = true
+	}
+	return putPeering(tx, &p, a.By, "peering.accept", details)
 }
 
 // CanAccept returns an error if an invitation has already been accepted here, was issued by this cluster, or comes from a cluster
 // with which no peering is possible.
-func CanAccept(r storage.Reader, peeringID string, inviter trust.Party) error {
+func CanAccept(r storage.Reader, peeringID string, inviter trust.Party, allowFormerName bool) error {
 	p, err := GetPeering(r, peeringID)
 	switch {
-	case fault.Is(err, fault.NotFound), p.Awaits(inviter.Organization, inviter.CA):
-		_, err = canPair(r, peeringID, &inviter)
+	case fault.Is(err, fault.NotFound):
+		_, err = canPair(r, peeringID, &inviter, allowFormerName)
+		return err
+	case p.Awaits(inviter.Organization, inviter.CA): // the operator may have confirmed the name in its own request
+		var asked invitation
+		if _, err := jsonkv.Get(r, invitationKeys+peeringID, &asked); err != nil {
+			return err
+		}
+		_, err = canPair(r, peeringID, &inviter, allowFormerName || asked.AllowFormerName)
 		return err
 	case err != nil:
 		return err

@@ -174,6 +174,9 @@ func (c *PeeringStateChange) apply(tx storage.Tx, revoked func(storage.Tx, *Peer
 		if err := deleteOffers(tx, c.By, p.ID); err != nil {
 			return err
 		}
+		if err := p.leaveSets(tx, nil); err != nil {
+			return err
+		}
 		if revoked != nil {
 			revoked(tx, &p)
 		}
@@ -212,6 +215,14 @@ func setExports(tx storage.Tx, c PeeringChange) (Peering, error) {
 		return Peering{}, err
 	}
 	if err := updateMemory(tx, c.PeeringID, exports); err != nil {
+		return Peering{}, err
+	}
+
+	before, err := GetPeering(tx, c.PeeringID)
+	if err != nil {
+		return Peering{}, err
+	}
+	if err := before.leaveSets(tx, exports); err != nil {
 		return Peering{}, err
 	}
 	return set(tx, &c, "peering.exports", func(p *Peering) *[]Grant { return &p.Exports }, exports)

@@ -3,6 +3,7 @@ package quota
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -37,6 +38,18 @@ func ReadGrantUsage(r storage.Reader, tenantID, peeringID, peerTenantID string) 
 		return u, fmt.Errorf("quota: failed to read record %s: %w", u.key, err)
 	}
 	return u, nil
+}
+
+// ServedPeerings returns the ids of the peerings under which a tenant has ever taken a run, once for
+// each of the peer's tenants. A grant's usage outlasts its runs, the grant and the peering.
+func ServedPeerings(r storage.Reader, tenantID string) (peeringIDs []string, err error) {
+	prefix := tenancy.TenantKey(tenantID, "quota", "grant", "")
+	err = r.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+		peeringID, _, _ := strings.Cut(key[len(prefix):], "/")
+		peeringIDs = append(peeringIDs, strings.Clone(peeringID))
+		return true
+	})
+	return peeringIDs, err
 }
 
 // GrantLimit returns a grant's max_concurrent_runs, which may be nil, as a GrantUsage.Limit.

@@ -1956,6 +1956,227 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/grants:
+    get:
+      operationId: grantsList
+      summary: List the tenant's grants to other organisations, with their offers
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/Cursor"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The grants, by id.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantsAnswer"}
+              examples:
+                one: {externalValue: examples/grants-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/grants/{organization}/{partner_tenant_id}:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+      - {$ref: "#/components/parameters/PartnerTenantId"}
+    get:
+      operationId: grantsGet
+      summary: Show a grant with its offers
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The grant.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantAnswer"}
+              examples:
+                one: {externalValue: examples/grants-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+    put:
+      operationId: grantsPut
+      summary: Create or replace a grant and its offers at once
+      description: >-
+        The put keeps the quotas and the class limit that it omits.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: grants:write
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+        - $ref: "#/components/parameters/PruneOffers"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/GrantPut"}
+            examples:
+              one: {externalValue: examples/grants-put.request.json}
+      responses:
+        "200":
+          description: The grant, replaced.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantAnswer"}
+              examples:
+                one: {externalValue: examples/grants-put.response.json}
+        "201":
+          description: The grant, new.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantAnswer"}
+              examples:
+                one: {externalValue: examples/grants-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+    delete:
+      operationId: grantsDelete
+      summary: Delete a grant and its offers
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: grants:write
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/grants/{organization}/{partner_tenant_id}:plan:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+      - {$ref: "#/components/parameters/PartnerTenantId"}
+    post:
+      operationId: grantsPlan
+      tags: [offers]
+      summary: Show what a put of a grant would change
+      description: Validates like the put, and stores nothing. The plan of a new grant needs the scope `grants:write`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "#/components/parameters/PruneOffers"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/GrantPut"}
+            examples:
+              one: {externalValue: examples/grants-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/grants-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/federation/catalog:
     get:
       operationId: catalogList
@@ -2863,6 +3084,17 @@ components:
       in: path
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    PartnerTenantId:
+      name: partner_tenant_id
+      in: path
+      required: true
+      description: The buying tenant, at the other organisation.
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    PruneOffers:
+      name: prune
+      in: query
+      description: Withdraw the stored offers that the grant lacks. Without it, a missing offer is 409.
+      schema: {type: boolean, default: false}
     PeeringId:
       name: peering_id
       in: path
@@ -3851,6 +4083,7 @@ components:
         expect_fingerprint: {type: string, description: The fingerprint that the card must have.}
         url: {type: string, description: "The URL of this cluster's ingress, as for an invitation."}
         ttl_seconds: {type: integer, format: int64, minimum: 0, maximum: 604800, default: 604800, description: 0 is the default.}
+        allow_former_name: {type: boolean, default: false, description: "Allows an organisation that has a revoked peering's name but another CA, although it can then read the former peer's private memory."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -3862,6 +4095,7 @@ components:
         expect_fingerprint: {type: string, description: "The sender's fingerprint, as it has told it in another way; hex, with or without colons."}
         url: {type: string, description: "The URL of the sender's ingress, which replaces what its invitation names."}
         own_url: {type: string, description: "The URL of this cluster's ingress, for a sender that can't be reached."}
+        allow_former_name: {type: boolean, default: false, description: "Allows an organisation that has a revoked peering's name but another CA, although it can then read the former peer's private memory."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -3942,7 +4176,7 @@ components:
       type: object
       description: An invitation, when there is no token, or its acceptance.
       properties:
-        token: {type: string, description: "The text of an invitation, to accept it; goes with expect_fingerprint and url alone."}
+        token: {type: string, description: "The text of an invitation, to accept it; goes with expect_fingerprint, url and allow_former_name alone."}
         url:
           type: string
           description: >-
@@ -3953,6 +4187,7 @@ components:
           description: "What the inviter's CA must be, as its operator has told by another way; hex, with or without colons."
         peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
         ttl_seconds: {type: integer, format: int64, minimum: 0, maximum: 2592000, default: 86400, description: "How long the invitation is good; 0 is the default."}
+        allow_former_name: {type: boolean, default: false, description: "Allows an organisation that has a revoked peering's name but another CA, although it can then read the former peer's private memory."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -3986,7 +4221,7 @@ components:
       required: [peering, tenant_id, correlation_id]
       properties:
         peering: {$ref: "#/components/schemas/Peering"}
-        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance: addresses of this cluster that the other side probably can't dial. When the peering is read: lists of agents that the other side doesn't get."}
+        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance: addresses of this cluster that the other side probably can't dial. When the peering is read: lists of agents that the other side doesn't get, and the tenants that keep a revoked peer's data."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringsAnswer:
@@ -4200,6 +4435,76 @@ components:
       required: [offers, next_cursor, tenant_id, correlation_id]
       properties:
         offers: {type: array, items: {$ref: "#/components/schemas/Offer"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferAnnouncement:
+      type: object
+      required: [from, terms]
+      properties:
+        from: {type: string, description: "A date, which means midnight UTC, or a time in RFC 3339. Once it has passed, these terms are the offer's."}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+    OfferDefinition:
+      type: object
+      required: [agent_id, terms]
+      properties:
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/OfferAnnouncement"}
+        journal: {type: string, enum: [withheld, full], default: withheld}
+        listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
+        stream: {type: boolean, description: "Sends the text of answers while it is generated, also if the journal is withheld."}
+        fixed_schema: {type: boolean, default: true, description: Answers must also fit the agent's own output schema.}
+        shared_namespaces: {type: array, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "The namespaces of memory that the buyer's runs may share with other runs. If the agent shares another, the put is 409."}
+    GrantDefinition:
+      type: object
+      description: A grant to one tenant of a peer, with its offers. A get and a list omit the values that are defaults.
+      required: [grant_id, tenant_id, etag]
+      properties:
+        grant_id: {type: string, description: "The buyer, as `ORGANISATION/TENANT`."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
+        scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact, and must include `runs:create` and `runs:read` if there are offers."}
+        quotas: {$ref: "#/components/schemas/GrantQuotas"}
+        max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
+        offers: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "#/components/schemas/OfferDefinition"}, description: "Omitted or empty, there are none."}
+        managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set that the grant belongs to. A put that omits it keeps the stored name, and `none` removes the grant from its set."}
+        etag: {type: string, description: The ETag of the grant and its offers.}
+    GrantPut:
+      type: object
+      required: [grant]
+      properties:
+        grant:
+          type: object
+          properties:
+            grant_id: {type: string, description: "May be left out; else it is the one in the path."}
+            tenant_id: {type: string, description: "May be left out; else it is the caller's own."}
+            agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
+            scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact, and must include `runs:create` and `runs:read` if there are offers."}
+            quotas: {$ref: "#/components/schemas/GrantQuotas"}
+            max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+            journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
+            offers: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "#/components/schemas/OfferDefinition"}, description: "Omitted or empty, there are none."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set that the grant belongs to. A put that omits it keeps the stored name, and `none` removes the grant from its set."}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
+    GrantAnswer:
+      type: object
+      required: [grant, tenant_id, correlation_id]
+      properties:
+        grant: {$ref: "#/components/schemas/GrantDefinition"}
+        warnings: {type: array, items: {type: string}, description: "After a put: the warnings and notices of its plan, and what fails in the runs under its offers."}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    GrantsAnswer:
+      type: object
+      required: [grants, next_cursor, tenant_id, correlation_id]
+      properties:
+        grants: {type: array, items: {$ref: "#/components/schemas/GrantDefinition"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}

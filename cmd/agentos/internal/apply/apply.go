@@ -22,6 +22,9 @@ func (s *session) apply(ctx context.Context) error {
 	if err := cmp.Or(s.checkSecretFiles(), s.checkStrict(s.steps...)); err != nil {
 		return err
 	}
+	if err := s.checkGrantScope(ctx); err != nil {
+		return err
+	}
 	warned := slices.ContainsFunc(s.steps, func(one *step) bool { return len(one.Warnings) > 0 })
 	total := len(s.steps) - s.count(unchanged)
 	for _, one := range s.steps {
@@ -56,6 +59,11 @@ func (s *session) applyStep(ctx context.Context, one *step) error {
 			err = s.checkStrict(again)
 		}
 		if err != nil {
+			return err
+		}
+	}
+	if one.Kind == nounGrant && one.awaitsAgents {
+		if err := s.replanGrant(ctx, one); err != nil {
 			return err
 		}
 	}
@@ -111,11 +119,15 @@ func (s *session) write(ctx context.Context, one *step) error {
 	return nil
 }
 
+func errConcurrentEdit(one *step) error {
+	return cli.Fail(cli.ExitConflict,
+		fmt.Errorf("failed to apply %s: it was modified on the server while this command was running", one.name()),
+		"run agentos diff to see the current differences")
+}
+
 func (s *session) failure(one *step, err error) error {
 	if tenancy.IsChanged(err) {
-		return cli.Fail(cli.ExitConflict, fmt.Errorf("failed to apply %s: it was modified on the server while this command "+
-			"was running", one.name()),
-			"run agentos diff to see the current differences")
+		return errConcurrentEdit(one)
 	}
 	if one.object == nil {
 		return s.a.Annotate(one.name().String(), err)

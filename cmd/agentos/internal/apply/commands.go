@@ -31,7 +31,7 @@ func (o *options) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&o.paths, "file", "f", nil, "YAML or JSON file, or a directory of them; - reads standard input; may be repeated")
 	flags.StringVar(&o.set, "set", "", "name of the set that manages the objects; objects without a set join it")
-	flags.BoolVar(&o.prune, "prune", false, "delete the set's objects that the files don't have")
+	flags.BoolVar(&o.prune, "prune", false, "delete the set's objects, and the offers of grants, that the files don't have")
 	flags.BoolVar(&o.strict, "strict", false, "fail if the plan has a warning, such as a reference to a missing object")
 	flags.BoolVar(&o.adopt, "adopt", false, "take objects from other sets; without --set they then belong to none")
 }
@@ -71,8 +71,8 @@ func applyCommand(a *cli.App) *cobra.Command {
 	var confirmed bool
 	cmd := &cobra.Command{
 		Use: "apply -f PATH", Short: "Create and update agents, tools and other objects from files",
-		Long: `Make the tenant's rulesets, tools, agents, routes, schedules and webhooks what the files say. Each document is
-one object under its noun, as "get --output yaml" prints it, and replaces the whole definition. Instructions, schemas,
+		Long: `Make the tenant's rulesets, tools, agents, routes, schedules, webhooks and grants what the files say. Each document
+is one object under its noun, as "get --output yaml" prints it, and replaces the whole definition. Instructions, schemas,
 URLs and secrets may be {from_file: PATH}; URLs and secrets may also be {from_env: NAME}.
 
 Everything is checked before the first change, and unchanged objects aren't written. If a change fails, the

@@ -24,7 +24,8 @@ import (
 func exportCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "export DIR", Short: "Write the tenant's agents, tools and other objects as files for apply",
-		Long: `Write the tenant's rulesets, tools, agents, routes, schedules and webhooks as files that "agentos apply" reads.
+		Long: `Write the tenant's rulesets, tools, agents, routes, schedules, webhooks and grants as files that "agentos apply"
+reads. A grant has its offers; those to customers and departments are left out.
 A node never returns a secret, so each is written as {from_env: NAME}. So is the URL of a tool or a webhook that
 contains one; "agentos webhooks get" shows a webhook's. No file is overwritten.
 
@@ -47,6 +48,7 @@ contains one; "agentos webhooks get" shows a webhook's. No file is overwritten.
 			if err := e.write(); err != nil {
 				return err
 			}
+			warnOfLocalOffers(cmd.Context(), a, c)
 			warnOfDefaultRuleset(cmd.Context(), a, c)
 			return e.print(a, len(stored))
 		}),
@@ -98,11 +100,8 @@ func (e *export) addFile(path string, content []byte) {
 
 // add adds an object's file, and one for instructions of several lines.
 func (e *export) add(a *cli.App, o storedObject) error {
-	base := o.id
-	if strings.HasPrefix(base, ".") { // apply skips hidden files
-		base = "_" + base
-	}
-	base = e.unique(filepath.Join(o.noun+"s", base))
+	visible := strings.ReplaceAll(o.noun+"s/"+o.id, "/.", "/_.") // apply skips hidden files
+	base := e.unique(filepath.FromSlash(visible))
 	definition := slices.DeleteFunc(kindOf(o.noun).definition(o.all), func(m member) bool {
 		isSchema := m.name == "input_schema" || m.name == "output_schema"
 		hasDefault := o.noun == nounRoute && peerSettingsOff().find(m.name) != nil

@@ -21,6 +21,7 @@ const (
 	nounRoute    = "route"
 	nounSchedule = "schedule"
 	nounWebhook  = "webhook"
+	nounGrant    = "grant"
 )
 
 // kind describes one kind of object.
@@ -37,6 +38,7 @@ var kinds = []*kind{
 	{resourcekind.Of(nounRoute), reflect.TypeFor[client.Route]()},
 	{resourcekind.Of(nounSchedule), reflect.TypeFor[client.Schedule]()},
 	{resourcekind.Of(nounWebhook), reflect.TypeFor[client.Webhook]()},
+	{resourcekind.Of(nounGrant), reflect.TypeFor[client.GrantDefinition]()},
 }
 
 // kindOf returns the kind with this noun, or nil.
@@ -60,7 +62,12 @@ type name struct{ noun, id string }
 func (n name) String() string { return n.noun + " " + n.id }
 
 // path returns the object's path in the API.
-func (n name) path() string { return kindOf(n.noun).Path + "/" + url.PathEscape(n.id) }
+func (n name) path() string {
+	if n.noun == nounGrant { // its id is two valid names, with a slash between them
+		return kindOf(n.noun).Path + "/" + n.id
+	}
+	return kindOf(n.noun).Path + "/" + url.PathEscape(n.id)
+}
 
 // member is one member of a JSON object.
 type member struct {

@@ -47,6 +47,8 @@ type step struct {
 	server bool     // an MCP server is deleted
 	owner  string   // the set that the stored object belongs to
 	notes  []string // the warnings that aren't the node's
+	// awaitsAgents is set if the plan has assumed agents that this apply puts first.
+	awaitsAgents bool
 }
 
 func (s *step) note(text string) {
@@ -72,6 +74,7 @@ func (s *session) plan(ctx context.Context, objects []*object) error {
 	s.releasing = make(map[string]bool)
 	for _, o := range objects {
 		input.add(o.name, o.definition)
+		o.prunes = s.prune && o.noun == nounGrant
 		if o.noun == nounTool {
 			s.releasing[o.id] = !dependents.IsServer(o.definition.text("kind"))
 		}
@@ -134,6 +137,9 @@ func (s *session) releasedBy(err error) (toolID string, ok bool) {
 
 // query returns the parameters of o's put and its plan.
 func (o *object) query() url.Values {
+	if o.prunes {
+		return url.Values{"prune": {"true"}}
+	}
 	if o.paused {
 		return url.Values{"paused": {"true"}}
 	}
@@ -202,6 +208,7 @@ func (s *session) planObject(ctx context.Context, o *object, first planned) (*st
 		Kind: o.noun, ID: o.id, Action: p.Action, Changes: p.Changes, Effects: p.Effects,
 		Warnings: append(o.redact(answer.Warnings()...), o.warnings...), notes: slices.Clip(o.warnings),
 		Notices: o.redact(got.Notices...), object: o, etag: p.ETag, owner: p.ManagedBy,
+		awaitsAgents: len(first.Agents) > 0,
 	}
 	return one, nil
 }

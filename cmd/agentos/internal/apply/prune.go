@@ -27,6 +27,7 @@ func listObjects(ctx context.Context, c *client.Client) (list []storedObject, er
 		listKind(ctx, nounRoute, c.Routes(), &list, nil),
 		listKind(ctx, nounSchedule, c.Schedules(), &list, nil),
 		listKind(ctx, nounWebhook, c.Webhooks(), &list, nil),
+		listGrants(ctx, c, &list),
 	)
 	return list, err
 }
@@ -63,6 +64,7 @@ func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 	for _, o := range slices.Backward(stored) {
 		switch {
 		case inInput[o.name]:
+		case o.noun == nounGrant && o.all.text("managed_by") != s.set: // usedOutside examines its offers
 		case o.all.text("managed_by") != s.set:
 			staying = append(staying, o)
 		default:
@@ -79,7 +81,7 @@ func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 	for _, o := range staying {
 		kept.add(o.name, o.all)
 	}
-	problems, err := usedOutside(ctx, c, stored[0].all.text("tenant_id"), deleted)
+	problems, err := usedOutside(ctx, c, stored[0].all.text("tenant_id"), deleted, inInput)
 	if err != nil {
 		return err
 	}
@@ -101,6 +103,10 @@ func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 func deletion(o storedObject) *step {
 	one := &step{Kind: o.noun, ID: o.id, Action: remove, etag: `"` + o.all.text("updated_at") + `"`}
 	one.server = dependents.IsServer(o.all.text("kind"))
+	if o.noun == nounGrant {
+		one.etag = o.all.text("etag")
+		one.Effects = []string{"Its offers are withdrawn, and the buyer loses access to its runs. Statements stay."}
+	}
 	if o.noun == nounAgent {
 		one.Effects = []string{"Its revisions are deleted, and its unfinished runs fail."}
 		if o.all.find("run_retention_ms") != nil {
@@ -110,11 +116,19 @@ func deletion(o storedObject) *step {
 	return one
 }
 
-// usedOutside returns an error for each of the deleted objects that an offer or the tenant refers to.
-func usedOutside(ctx context.Context, c *client.Client, tenantID string, deleted map[name]bool) (problems []error, err error) {
+// usedOutside returns an error for each of the deleted objects that an offer or the tenant refers to. It
+// ignores the offers of grants that are deleted or in the input, because this apply decides about those.
+func usedOutside(
+	ctx context.Context, c *client.Client, tenantID string, deleted, inInput map[name]bool,
+) (problems []error, err error) {
 	for offer, err := range c.Offers().All(ctx) {
 		if err != nil {
 			return nil, err
+		}
+
+		grant := name{nounGrant, offer.Organization + "/" + offer.PartnerTenantID}
+		if deleted[grant] || inInput[grant] {
+			continue
 		}
 		if n := (name{nounAgent, offer.AgentID}); offer.TenantID == tenantID && deleted[n] {
 			problems = append(problems, fmt.Errorf("%s can't be pruned, because it is offered to %s", n, cli.Escape(offer.Organization)))

@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
@@ -36,6 +35,7 @@ type object struct {
 	status     string   // what the document says, if the node sets it
 	hidden     []field  // the URLs that come from a variable or a file
 	warnings   []string // about the document
+	prunes     bool     // it is a grant, whose put may withdraw offers
 
 	// These are set for a record of a tenant's export, which has no document.
 	line   int
@@ -83,10 +83,9 @@ func readObjects(a *cli.App, paths []string) ([]*object, error) {
 		if o.noun == nounTool {
 			key.id = agent.ToolName(o.id)
 		}
-		switch other := first[key]; {
-		case !id.Valid(o.id):
-			r.report(o.errorAt(o.kind.IDField, "the %s requires %s, which must be 1 to %d letters, digits, '.', '_' or '-'",
-				o.noun, o.kind.IDField, id.MaxLen))
+		switch other, invalid := first[key], o.checkID(); {
+		case invalid != nil:
+			r.report(invalid)
 		case other == nil:
 			first[key] = o
 			r.report(o.resolve(a))
@@ -206,7 +205,7 @@ func (r *reader) readFile(file string) {
 
 // unwrap finds the object's kind, and reads its members.
 func (o *object) unwrap(unwrapped *kind) error {
-	const form = "each document must define one ruleset, tool, agent, route, schedule or webhook, such as \"agent: {agent_id: …}\""
+	const form = "each document must define one ruleset, tool, agent, route, schedule, webhook or grant, such as \"agent: {agent_id: …}\""
 	names := slices.DeleteFunc(o.document.Names(), func(name string) bool { // "get" prints these too
 		return name == "tenant_id" || name == "correlation_id" || name == "warnings" || name == "login_status" ||
 			name == "non_redacting_rulesets"

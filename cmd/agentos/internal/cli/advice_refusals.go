@@ -31,7 +31,7 @@ func roleHint(e *fault.Error) string {
 		return ""
 	}
 	for _, role := range []tenancy.Role{RoleUser, RoleTenantAdmin, RolePlatformAdmin} {
-		if slices.Contains(tenancy.ScopesOf([]tenancy.Role{role}), tenancy.Scope(scope)) {
+		if slices.Contains(tenancy.AssignableScopes([]tenancy.Role{role}), tenancy.Scope(scope)) {
 			return otherRole + string(role)
 		}
 	}

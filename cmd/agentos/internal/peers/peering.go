@@ -93,7 +93,8 @@ PEERING is the other organisation's name, or the peering's id.`,
 
 func peeringInviteCommand(a *cli.App) *cobra.Command {
 	var ttl time.Duration
-	var out, peeringID, url string
+	var out string
+	var wish client.NewPeering
 	cmd := &cobra.Command{
 		Use:   "create",
 		Short: "Create an invitation for another organisation",
@@ -109,7 +110,8 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 			}
 			defer file.Discard()
 			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
-				inv, err := c.InvitePeerAt(cmd.Context(), peeringID, ttl, url)
+				wish.TTLSeconds = int64(ttl / time.Second)
+				inv, err := c.CreateInvitation(cmd.Context(), wish)
 				if err != nil {
 					return err
 				}
@@ -134,14 +136,22 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 		},
 	}
 	cmd.Flags().Var(cli.SecondsFlag(&ttl, 24*time.Hour), "ttl", "how long it is valid, at most 720h")
-	cmd.Flags().StringVar(&peeringID, "id", "", "id of the peering, on both sides; generated when left out")
-	cmd.Flags().StringVar(&url, "url", "", "URL of the ingress in front of this cluster's web listeners (--federation-web-listen)")
+	cmd.Flags().StringVar(&wish.PeeringID, "id", "", "id of the peering, on both sides; generated when left out")
+	cmd.Flags().StringVar(&wish.URL, "url", "", "URL of the ingress in front of this cluster's web listeners (--federation-web-listen)")
 	cmd.Flags().StringVar(&out, "out", "", "write the invitation to this new file (mode 0600) instead of printing it")
+	addFormerNameFlag(cmd, &wish.AllowFormerName)
 	return cmd
+}
+
+// addFormerNameFlag adds the confirmation that every way of pairing takes.
+func addFormerNameFlag(cmd *cobra.Command, confirmed *bool) {
+	cmd.Flags().BoolVar(confirmed, "yes-really", false,
+		"allow an organisation with a former peer's name but another CA, which can then read that peer's private memory")
 }
 
 func peeringAcceptCommand(a *cli.App) *cobra.Command {
 	var file, fingerprint, url, request, ownURL string
+	var allowFormerName bool
 	cmd := &cobra.Command{
 		Use:   "accept [INVITATION]",
 		Short: "Accept another organisation's invitation or request",
@@ -159,7 +169,9 @@ cluster invites it in turn, through the introducer.`,
 			case request != "" && (file != "" || len(args) > 0):
 				return cli.UsageError("%s takes an invitation or --request, not both", cmd.CommandPath())
 			case request != "":
-				return acceptRequest(a, cmd, request, client.RequestAcceptance{ExpectFingerprint: fingerprint, URL: url, OwnURL: ownURL})
+				return acceptRequest(a, cmd, request, client.RequestAcceptance{
+					ExpectFingerprint: fingerprint, URL: url, OwnURL: ownURL, AllowFormerName: allowFormerName,
+				})
 			case ownURL != "":
 				return cli.UsageError("--own-url requires --request")
 			}
@@ -168,7 +180,9 @@ cluster invites it in turn, through the introducer.`,
 				return err
 			}
 			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
-				p, err := c.AcceptPeerAt(cmd.Context(), token, fingerprint, url)
+				p, err := c.AcceptInvitation(cmd.Context(), client.NewPeering{
+					Token: token, ExpectFingerprint: fingerprint, URL: url, AllowFormerName: allowFormerName,
+				})
 				if remedy := printPath(a, err); remedy != "" {
 					return cli.WithHint(err, remedy+". The invitation stays valid until it expires")
 				}
@@ -199,6 +213,7 @@ cluster invites it in turn, through the introducer.`,
 	cmd.Flags().StringVar(&file, "token-file", "", "file that holds the invitation; - for standard input")
 	cmd.Flags().StringVar(&url, "url", "", "URL of the inviter's ingress, to use instead of the addresses in the invitation")
 	cmd.Flags().StringVar(&fingerprint, "expect-fingerprint", "", "accept only if this is the fingerprint of the inviter's CA; colons and case are ignored")
+	addFormerNameFlag(cmd, &allowFormerName)
 	return cmd
 }
 
@@ -313,8 +328,8 @@ func peeringRevokeCommand(a *cli.App) *cobra.Command {
 		Use:   "delete PEERING --yes-really",
 		Short: "Permanently end a peering, or withdraw an invitation",
 		Long: `Permanently end a peering: its open connections are closed within 5 s at every node, and nothing is sent
-either way any more. The record stays. To work with that organisation again, both sides revoke the old peering and pair
-again.
+either way any more. The record stays, and so do the peer's runs and private memory: the command names the tenants that
+hold them. To work with that organisation again, both sides revoke the old peering and pair again.
 
 Both sides first sign a closing statement of their runs, which takes up to 10 s. That needs an active peering and a peer
 that responds; otherwise the sums stay provisional. Let open runs end first: their lines can't be signed afterwards.`,
@@ -328,7 +343,13 @@ that responds; otherwise the sums stay provisional. Let open runs end first: the
 		},
 	}, cli.RolePlatformAdmin, "one organisation or peering id", "revoked", (*client.Client).RevokePeering)
 	cmd.PostRun = func(cmd *cobra.Command, args []string) { // the revocation holds, whatever happens here
-		_ = a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error { return reportClosing(cmd.Context(), a, c, args[0]) })
+		_ = a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
+			_, err := c.GetPeering(cmd.Context(), args[0]) // its warning names the tenants that keep the peer's data
+			if err == nil {
+				a.SayWarnings(c)
+			}
+			return reportClosing(cmd.Context(), a, c, args[0])
+		})
 	}
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
 	return cmd

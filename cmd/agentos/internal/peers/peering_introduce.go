@@ -89,6 +89,7 @@ request.`,
 	cmd.Flags().StringVar(&r.ExpectFingerprint, "expect-fingerprint", "", "ask only if this is the fingerprint on its card")
 	cmd.Flags().StringVar(&r.URL, "url", "", "URL of the ingress in front of this cluster's web listeners")
 	cmd.Flags().Var(cli.SecondsFlag(&ttl, 7*24*time.Hour), "ttl", "how long the request is valid, at most 168h")
+	addFormerNameFlag(cmd, &r.AllowFormerName)
 	return cmd
 }
 

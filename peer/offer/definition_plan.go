@@ -1,0 +1,110 @@
+package offer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// PlanGrant returns what PutGrant would do: it evaluates the command on a snapshot, and discards the
+// writes. planned are the agents that the caller is going to put first.
+func (s *Seller) PlanGrant(ctx context.Context, by tenancy.Actor, put GrantPut, planned []string) (change GrantChange, err error) {
+	if err := put.Grant.validate(); err != nil {
+		return change, err
+	}
+
+	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
+		w := grantWriter{
+			Commands: s.commands, putGrantArgs: putGrantArgs{By: by.ForTenant(), GrantPut: put},
+			tx: storage.NewGroup(r, time.Now()), planned: planned,
+		}
+		change, err = w.put()
+		if err != nil || !change.Writes() {
+			return err
+		}
+		return feature.GrantDefinitions.Require(r)
+	})
+	return change, err
+}
+
+// Writes reports whether the put changes anything.
+func (c *GrantChange) Writes() bool { return c.Before == nil || c.Before.ETag != c.After.ETag }
+
+func (w *grantWriter) warn(format string, args ...any) {
+	w.change.Warnings = append(w.change.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (w *grantWriter) notice(format string, args ...any) {
+	w.change.Notices = append(w.change.Notices, fmt.Sprintf(format, args...))
+}
+
+// review warns of what an outdated file would do, and notes other consequences of the change.
+func (w *grantWriter) review() error {
+	if w.former.grant.Budget() != nil && w.next.Budget() == nil {
+		w.warn("This removes the grant's budget.")
+	}
+
+	for _, o := range w.former.offers {
+		if o.GrantedBy(&w.former.peering) {
+			w.reviewPrice(o.AgentID, o.At(w.tx.Now()))
+		}
+	}
+
+	for _, d := range w.Grant.Offers {
+		if d.Journal == registry.JournalFull && w.next.Withholds() {
+			w.notice("The journal of %s stays withheld, because the grant's journal is withheld.", d.AgentID)
+		}
+		if w.former.offerOf(d.AgentID) != nil {
+			continue
+		}
+
+		others, err := registry.GrantsWithoutOffer(w.tx, w.By.TenantID, d.AgentID)
+		if err != nil {
+			return err
+		}
+		if conditions := d.conditions(); conditions.Restrictive() && len(others) > 0 {
+			w.notice("%s can still run %s without an offer's terms.", fault.Enumerate(others), d.AgentID)
+		}
+	}
+	return nil
+}
+
+// reviewPrice compares the new conditions of an agent with those that it is sold under now.
+func (w *grantWriter) reviewPrice(agentID string, before registry.Conditions) {
+	d := w.Grant.offerOf(agentID)
+	if d == nil {
+		if before.Terms.Priced() && slices.Contains(w.Grant.Agents, agentID) {
+			w.warn("This makes %s free: it loses its offer, but stays in grant.agents.", agentID)
+		}
+		return
+	}
+	after := d.conditions().At(w.tx.Now())
+
+	if before.Terms.Exceeds(&after.Terms) {
+		w.warn("This lowers the price of %s from %s to %s.", agentID, before.Terms.Price(), after.Terms.Price())
+	}
+	if after.Terms.Exceeds(&before.Terms) {
+		w.notice("The price of %s rises at once, so the buyer's routes refuse it until the buyer accepts it; "+
+			"to give notice, use \"announced\".", agentID)
+	}
+
+	if before.Announced == nil {
+		return
+	}
+	eventual := &after.Terms
+	if after.Announced != nil {
+		eventual = &after.Announced.Terms
+	}
+	dropped := after.Announced == nil && before.Announced.Terms != after.Terms
+	if dropped || before.Announced.Terms.Exceeds(eventual) {
+		w.warn("This cancels the announced price of %s, %s from %s.", agentID, before.Announced.Terms.Price(),
+			before.Announced.From.Format(time.RFC3339))
+	}
+}
