@@ -29,7 +29,10 @@ type Reader struct {
 	AdminAPI bool
 }
 
-func (r Reader) isOperator() bool { return r.AdminAPI && r.May("platform:admin") }
+// views reports whether the reader may read about the whole cluster.
+func (r Reader) views() bool { return r.May("platform:read") || r.May("platform:admin") }
+
+func (r Reader) isOperator() bool { return r.AdminAPI && r.views() }
 
 // A Report has all warnings that a reader may see.
 type Report struct {
@@ -48,6 +51,7 @@ func (r *Report) HasFault(topics ...string) bool {
 func Read(ctx context.Context, r Reader) *Report {
 	report := new(Report)
 	operator := r.isOperator()
+	tenantAdmin := r.AdminAPI && r.May("tenants:admin")
 
 	topics := []struct {
 		name    string
@@ -55,7 +59,7 @@ func Read(ctx context.Context, r Reader) *Report {
 		read    func(context.Context, Reader) ([]Warning, error)
 	}{
 		{"cluster", operator, report.readCluster},
-		{"backends", r.AdminAPI && r.May("tenants:admin"), readBackends},
+		{"backends", operator || tenantAdmin, readBackends},
 		{"backups", operator, readBackups},
 		{"peers", r.May("peers:read"), readPeers},
 	}

@@ -28,7 +28,8 @@ func readPeers(ctx context.Context, r Reader) ([]Warning, error) {
 	}
 	warnings = append(warnings, ofNodes(nodes, away, faults)...)
 
-	if paired && r.May("runs:read") {
+	readsStats := r.May("runs:read") || r.views()
+	if paired && readsStats {
 		stats, err := r.API.RouteStats(ctx, "")
 		if err != nil {
 			return warnings, err
@@ -36,7 +37,7 @@ func readPeers(ctx context.Context, r Reader) ([]Warning, error) {
 		warnings = append(warnings, ofTargets(stats, faults)...)
 	}
 
-	if !r.May("platform:admin") {
+	if !r.views() {
 		return warnings, nil
 	}
 	more, err := readPeerings(ctx, r.API)

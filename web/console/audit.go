@@ -22,9 +22,12 @@ const (
 type auditView struct {
 	// The filter. From and To are UTC days, and both are included.
 	Action, Principal, Peer, From, To string
-	// Log is the tenant whose log is shown, or the platform. Tenants are the choices of a platform administrator.
+	// Log is the tenant whose log is shown, or the platform. Tenants are the choices of whoever may read all logs.
 	Log     string
 	Tenants []client.Tenant
+
+	// Omitted are the prefixes of the actions that a viewer may not read.
+	Omitted []string
 
 	Records     []auditLine
 	First, Next string // the addresses of other pages of the list
@@ -86,7 +89,7 @@ func (q *request) showAudit() error {
 		return err
 	}
 	exists := q.exists
-	if v.Log != q.session.TenantID { // the reader's pages show only the own tenant's objects
+	if v.Log != q.tenantID() { // the reader's pages show only the own tenant's objects
 		exists = func(string, string) bool { return false }
 	}
 	for _, r := range page.Items {
@@ -107,7 +110,8 @@ func (q *request) showAudit() error {
 	if page.Next != "" {
 		v.Next = address("cursor", page.Next)
 	}
-	if q.c.o.VerifyAudit != nil {
+	_ = page.Beside("omitted_actions", &v.Omitted) // the member is optional
+	if q.c.o.VerifyAudit != nil && v.Omitted == nil {
 		v.Verify = address("verify", "yes")
 		if q.query("verify") != "" {
 			if v.Verdict, err = q.verifyAudit(v.Log); err != nil {

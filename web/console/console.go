@@ -177,6 +177,7 @@ func (q *request) run() error {
 	}
 	if q.session != nil {
 		q.api = q.c.client(q.r, q.session.Key)
+		q.viewChosenTenant()
 	}
 	if q.r.Method == http.MethodPost {
 		defer q.releaseForm()

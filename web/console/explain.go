@@ -43,11 +43,11 @@ func (q *request) explainRoute() error {
 		Agent: strings.TrimSpace(q.query("agent")), Label: q.query("label"), User: q.query("user"), Session: q.query("session"), Region: q.query("region"),
 		Class: q.query("class"), Organization: q.query("organization"),
 	}
-	agents, err := ui.All(q.r.Context(), q.api.Agents())
-	if err != nil && !fault.Is(err, fault.Forbidden) { // whoever may not list agents may still know one
-		return err
-	}
-	if err == nil {
+	if q.rights().May("agents:read") { // whoever may not list agents may still know one
+		agents, err := ui.All(q.r.Context(), q.api.Agents())
+		if err != nil && !fault.Is(err, fault.Forbidden) {
+			return err
+		}
 		v.Agents = agents
 	}
 	if v.Agent != "" && q.problem == nil {

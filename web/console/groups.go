@@ -46,7 +46,7 @@ func allPages() []page {
 // ui returns the request as groups get it.
 func (q *request) ui() *ui.Request {
 	return &ui.Request{
-		Request: q.r, API: q.api, TenantID: q.session.TenantID, Organization: q.c.o.Organization,
+		Request: q.r, API: q.api, TenantID: q.tenantID(), Organization: q.c.o.Organization,
 		AdminAPI: q.c.o.Operators, AdminURL: q.c.o.AdminURL, May: q.rights().May, Show: q.showPage, Open: q.open,
 		CellFormats:   q.c.o.CellFormats,
 		UploadRefusal: q.uploadRefusal,

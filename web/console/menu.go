@@ -19,13 +19,13 @@ type entry struct {
 // menu leads to the pages. An entry is the current one on all pages whose addresses begin with its path.
 // The names follow the command line. Some paths have older names, so that bookmarks keep working.
 var menu = []entry{
-	{Path: "", Name: "Overview", Scopes: "runs:read tenants:admin platform:admin"},
+	{Path: "", Name: "Overview", Scopes: "runs:read tenants:admin platform:read"},
 
-	{Group: "Federation", Path: "cluster", Name: "Cluster", Scopes: "platform:admin", Operators: true},
+	{Group: "Federation", Path: "cluster", Name: "Cluster", Scopes: "platform:read", Operators: true},
 	{Group: "Federation", Path: "peers", Name: "Map", Scopes: "peers:read"},
 	{Group: "Federation", Path: "partners", Name: "Peers", Scopes: "peers:read"},
-	{Group: "Federation", Path: "peerings", Name: "Peerings", Scopes: "platform:admin", Unless: "peers:read"},
-	{Group: "Federation", Path: "routes", Name: "Routes", Scopes: "tenants:admin"},
+	{Group: "Federation", Path: "peerings", Name: "Peerings", Scopes: "platform:read", Unless: "peers:read"},
+	{Group: "Federation", Path: "routes", Name: "Routes", Scopes: "tenants:admin platform:read"},
 
 	{Group: "Activity", Path: "runs", Name: "Runs", Scopes: "runs:read"},
 	{Group: "Activity", Path: "calls", Name: "Waiting calls", Scopes: "runs:read"},
@@ -41,16 +41,16 @@ var menu = []entry{
 	{Group: "Build", Path: "schedules", Name: "Schedules", Scopes: "runs:create"},
 	{Group: "Build", Path: "webhooks", Name: "Webhooks", Scopes: "tenants:admin"},
 
-	{Group: "Trade", Path: "offers", Name: "Offers", Scopes: "tenants:admin"},
+	{Group: "Trade", Path: "offers", Name: "Offers", Scopes: "tenants:admin platform:read"},
 	{Group: "Trade", Path: "catalog", Name: "Catalog", Scopes: "agents:read"},
-	{Group: "Trade", Path: "customers", Name: "Customers", Scopes: "tenants:admin"},
+	{Group: "Trade", Path: "customers", Name: "Customers", Scopes: "tenants:admin platform:read"},
 
-	{Group: "Manage", Path: "usage", Name: "Usage", Scopes: "tenants:admin"},
-	{Group: "Manage", Path: "keys", Name: "API keys", Scopes: "tenants:admin", Operators: true},
-	{Group: "Manage", Path: "audit", Name: "Audit", Scopes: "tenants:admin", Operators: true},
-	{Group: "Manage", Path: "tenants", Name: "Tenants", Scopes: "platform:admin", Operators: true},
-	{Group: "Manage", Path: "issuers", Name: "Issuers", Scopes: "platform:admin", Operators: true},
-	{Group: "Manage", Path: "backups", Name: "Backups", Scopes: "platform:admin", Operators: true},
+	{Group: "Manage", Path: "usage", Name: "Usage", Scopes: "tenants:admin platform:read"},
+	{Group: "Manage", Path: "keys", Name: "API keys", Scopes: "tenants:admin platform:read", Operators: true},
+	{Group: "Manage", Path: "audit", Name: "Audit", Scopes: "tenants:admin platform:read", Operators: true},
+	{Group: "Manage", Path: "tenants", Name: "Tenants", Scopes: "platform:read", Operators: true},
+	{Group: "Manage", Path: "issuers", Name: "Issuers", Scopes: "platform:read", Operators: true},
+	{Group: "Manage", Path: "backups", Name: "Backups", Scopes: "platform:read", Operators: true},
 }
 
 // memberMenu is the menu of tenant members.
@@ -115,7 +115,7 @@ func (q *request) menuAt(here string) (groups []*menuGroup) {
 	if here == "offers/new-customer" || strings.HasPrefix(here, "peerings/"+id.LocalPeerings) {
 		section = "customers"
 	}
-	if section == "tenants" && !q.rights().May("platform:admin") {
+	if section == "tenants" && !q.rights().May("platform:read") {
 		section = "keys"
 	}
 	for _, e := range q.entries() {
@@ -131,5 +131,5 @@ func (q *request) menuAt(here string) (groups []*menuGroup) {
 
 // showKeys leads to the keys of the reader's tenant.
 func (q *request) showKeys() error {
-	return q.redirect(ui.Path("tenants", q.session.TenantID) + "#keys")
+	return q.redirect(ui.Path("tenants", q.tenantID()) + "#keys")
 }

@@ -39,6 +39,8 @@ type overviewView struct {
 	Spend    panel[spend]
 	Cluster  panel[clusterHealth]
 	Partners panel[partners.Directory]
+
+	readsRuns bool
 }
 
 // A panel is a part of the overview that fails by itself.
@@ -48,9 +50,9 @@ type panel[T any] struct {
 	Problem *fault.Error
 }
 
-// load reads a panel in the background, if the reader has the scope.
-func (p *panel[T]) load(q *request, wg *sync.WaitGroup, scope string, read func(context.Context) (T, error)) {
-	if !q.rights().May(scope) {
+// load reads a panel in the background, if the reader may see it.
+func (p *panel[T]) load(q *request, wg *sync.WaitGroup, allowed bool, read func(context.Context) (T, error)) {
+	if !allowed {
 		return
 	}
 	wg.Go(func() {
@@ -68,24 +70,23 @@ func (q *request) showOverview() error {
 	v := &overviewView{Of: "tenant", TrendQuery: client.TrendQuery{AgentID: u.Query("agent"), Buyer: u.Query("buyer")}}
 	chosenDays := q.chosenDays()
 	v.Days = cmp.Or(chosenDays, trends.Week)
+	v.readsRuns = u.May("runs:read")
 
 	var wg sync.WaitGroup
-	scope := "runs:read"
-	if u.Operator() && q.query("of") != "tenant" {
+	if u.ViewsCluster() && q.query("of") != "tenant" {
 		v.Of, v.AgentID, v.Buyer = "cluster", "", ""
-		scope = "platform:admin"
 	} else {
 		v.loadTenant(q, &wg)
 	}
 
-	v.Trends.load(q, &wg, scope, func(context.Context) (*trends.View, error) {
+	v.Trends.load(q, &wg, u.MayView("runs:read"), func(context.Context) (*trends.View, error) {
 		if chosenDays > 0 {
 			return v.readTrends(u, chosenDays)
 		}
 		return trends.ReadFitted(trends.Week, func(days int) (*trends.View, error) { return v.readTrends(u, days) })
 	})
-	v.Cluster.load(q, &wg, "", q.clusterHealth)
-	v.Partners.load(q, &wg, "peers:read", func(context.Context) (partners.Directory, error) {
+	v.Cluster.load(q, &wg, true, q.clusterHealth)
+	v.Partners.load(q, &wg, u.May("peers:read"), func(context.Context) (partners.Directory, error) {
 		d, err := partners.ReadDirectory(u, 1)
 		d.MarkFaults(u)
 		return d, err
@@ -124,7 +125,7 @@ func (q *request) chosenDays() int {
 
 // readTrends reads the trends of the tenant or the cluster. For the cluster, it also sets Load.
 func (v *overviewView) readTrends(u *ui.Request, days int) (_ *trends.View, err error) {
-	view := &trends.View{TrendQuery: v.TrendQuery, Money: u.May("tenants:admin"), AgentName: u.AgentNames()}
+	view := &trends.View{TrendQuery: v.TrendQuery, Money: u.MayView("tenants:admin"), AgentName: u.AgentNames()}
 	view.Days = days
 
 	if v.Of == "tenant" {
@@ -145,15 +146,15 @@ func (v *overviewView) readTrends(u *ui.Request, days int) (_ *trends.View, err 
 }
 
 func (v *overviewView) loadTenant(q *request, wg *sync.WaitGroup) {
-	v.Failures.load(q, wg, "runs:read", func(ctx context.Context) ([]runLine, error) {
+	v.Failures.load(q, wg, v.readsRuns, func(ctx context.Context) ([]runLine, error) {
 		return q.failures(ctx, client.RunFilter{Status: "failed", From: v.from(), AgentID: v.AgentID, Partner: v.Buyer})
 	})
 	if v.AgentID == "" && v.Buyer == "" { // these have no filters
-		v.Runs.load(q, wg, "runs:read", func(ctx context.Context) (*client.RunStats, error) {
+		v.Runs.load(q, wg, v.readsRuns, func(ctx context.Context) (*client.RunStats, error) {
 			return q.api.RunStats(ctx, time.Now())
 		})
-		v.Calls.load(q, wg, "runs:read", q.openCalls)
-		v.Spend.load(q, wg, "tenants:admin", q.spend)
+		v.Calls.load(q, wg, v.readsRuns, q.openCalls)
+		v.Spend.load(q, wg, q.rights().MayView("tenants:admin"), q.spend)
 	}
 }
 
@@ -168,9 +169,9 @@ func (v *overviewView) Spans() []choice {
 	}, strconv.Itoa(v.Days))
 }
 
-// RunsPath returns the address of the period's runs with a status, or "" for the cluster, which has no list.
+// RunsPath returns the address of the period's runs with a status, or "" if the reader has no such list.
 func (v *overviewView) RunsPath(status string) string {
-	if v.Of == "cluster" {
+	if v.Of == "cluster" || !v.readsRuns {
 		return ""
 	}
 	return runsFilter{Status: status, Since: v.from().Format(time.RFC3339), Agent: v.AgentID, Partner: v.Buyer}.path("")

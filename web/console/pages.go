@@ -29,6 +29,7 @@ type page struct {
 var pages = []page{
 	{pattern: "GET /{$}", serve: (*request).showOverview},
 	{pattern: "POST /first-steps", serve: (*request).hideFirstSteps, reads: true},
+	{pattern: "POST /viewed-tenant", serve: (*request).chooseTenant, reads: true},
 	{pattern: "GET /sign-in", serve: (*request).showSignIn, open: true},
 	{pattern: "POST /sign-in", serve: (*request).signIn, open: true, reads: true},
 	{pattern: "GET /sign-in/with/{issuer}", serve: (*request).askIssuer, open: true},
@@ -202,6 +203,8 @@ type frame struct {
 	Here string
 	// PlatformOnly says that the page shows the platform's own tenant, where operators look in vain for others' work.
 	PlatformOnly bool
+	// Choice is set where a viewer can choose the tenant.
+	Choice *tenantChoice
 	// Done is what a form has changed; nil if none was sent.
 	Done *done
 	// View is what the page is about.
@@ -221,9 +224,12 @@ func (q *request) show(name, title string, view any) error {
 		f.Problem = q.problem
 	}
 	if q.session != nil {
-		f.TenantID, f.LoginEnds = q.session.TenantID, q.session.loginEnds()
+		f.TenantID, f.LoginEnds = q.tenantID(), q.session.loginEnds()
 		here, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(q.address, q.r.URL.Path), Root), "?")
 		f.rights, f.Menu, f.Operators = q.rights(), q.menuAt(here), q.c.o.Operators
+		if next := afterChoice(here); next != "" && f.Viewer() {
+			f.Choice = &tenantChoice{Tenants: q.tenantChoices(), Next: next}
+		}
 		f.PlatformOnly = f.InPlatformTenant() && f.Here != "" &&
 			slices.Contains([]string{"runs", "calls", "agents", "agents/new", "tools", "documents", "catalog"}, here)
 	}

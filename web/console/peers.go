@@ -189,6 +189,10 @@ func organizations(own string, known []client.KnownPeer, away []client.AwayPeer)
 
 // flows counts the latest runs that crossed between this organisation and others, without those that checked the deployment. Whoever may not read runs sees none.
 func (q *request) flows(ctx context.Context, orgs []*organization) (looked int, more bool, err error) {
+	if !q.rights().May("runs:read") { // each refusal would be audited
+		return 0, false, nil
+	}
+
 	page, err := q.api.Runs(client.RunFilter{From: time.Now().Add(-24 * time.Hour)}).Page(ctx, "", recentRuns)
 	if fault.Is(err, fault.Forbidden) {
 		return 0, false, nil

@@ -20,6 +20,8 @@ type request struct {
 	session *session       // nil: nobody is signed in
 	allowed *rights        // nil: not asked for yet
 	api     *client.Client // with the session's key
+	// viewed is the tenant that a viewer has chosen instead of its own, or "".
+	viewed string
 	// status is that of the response; 0 means 200.
 	status int
 	// problem is why the form could not be applied that the page shows again, and address that of the page: the form has its own.

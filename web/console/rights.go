@@ -27,8 +27,17 @@ type rights struct {
 
 // May reports whether calls that need a scope are worth offering. They are if nobody knows the scopes.
 func (r rights) May(scope string) bool {
+	if scope == "platform:read" && r.May("platform:admin") {
+		return true
+	}
 	return scope == "" || !r.known || slices.Contains(r.Scopes, scope)
 }
+
+// MayView is May for calls that the API also opens to the scope platform:read.
+func (r rights) MayView(scope string) bool { return r.May(scope) || r.May("platform:read") }
+
+// Viewer reports whether the reader may read about the whole cluster, but doesn't administer it.
+func (r rights) Viewer() bool { return r.May("platform:read") && !r.May("platform:admin") }
 
 // MayAll reports whether the reader has all scopes, as changing a key with those scopes requires.
 func (r rights) MayAll(scopes []string) bool {

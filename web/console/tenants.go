@@ -68,7 +68,7 @@ func (t tenantLine) Limits() string {
 
 // runStorage returns how much disk runs take on this node, and those of each tenant as far as it is known.
 func (q *request) runStorage() (*client.RunStorage, map[string]*int64) {
-	if !q.rights().May("platform:admin") {
+	if !q.rights().May("platform:read") {
 		return nil, nil
 	}
 	c, err := q.api.Cluster(q.r.Context())
@@ -120,16 +120,16 @@ func (q *request) createTenant() error {
 }
 
 // chosenTenant returns the tenant that a parameter of the address names, or else the reader's, and the tenants
-// to choose from. Only a platform administrator has a choice.
+// to choose from. The choice needs the scope platform:read.
 func (q *request) chosenTenant(parameter string) (tenantID string, all []client.Tenant) {
-	if !q.rights().May("platform:admin") {
-		return q.session.TenantID, nil
+	if !q.rights().May("platform:read") {
+		return q.tenantID(), nil
 	}
 
 	if q.c.o.Operators {
 		all = ui.Items(q.api.Tenants().Page(q.r.Context(), "", client.MaxLimit))
 	}
-	return cmp.Or(strings.TrimSpace(q.query(parameter)), q.session.TenantID), all
+	return cmp.Or(strings.TrimSpace(q.query(parameter)), q.tenantID()), all
 }
 
 // tenantView is the view of tenant.html.
@@ -175,6 +175,9 @@ func (q *request) tenant(refused *partForm, issued *client.Key) error {
 	_, of := q.runStorage()
 	v := tenantView{tenantLine: tenantLine{*t, of[t.ID]}, Issued: issued, Once: q.once("once")}
 	v.Roles = keyRoles(t)
+	if q.rights().May("platform:read") {
+		v.Roles = append(v.Roles, choice{Value: "platform_viewer", Name: "a person who sees the whole cluster, but no content"})
+	}
 	v.AboutKeys = q.form("do") == "issue" || q.form("do") == "revoke"
 	v.Principal = strings.TrimSpace(q.query("of"))
 	keys, err := q.api.KeysOf(tenantID, v.Principal).Page(ctx, "", client.MaxLimit)

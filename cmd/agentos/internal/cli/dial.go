@@ -24,6 +24,9 @@ const (
 	RolePlatformAdmin = "platform_admin"
 )
 
+// RolePlatformViewer is the role that reads about the whole cluster. No deployment stores such a key.
+const RolePlatformViewer = "platform_viewer"
+
 // RoleAny is RoleUser for commands that show the cluster rather than a tenant's work. If a context
 // has no other key, they use the platform administrator's.
 const RoleAny = "any"

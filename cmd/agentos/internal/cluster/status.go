@@ -76,8 +76,8 @@ func membersOf(ctx context.Context, c *cli.Conn) (members []client.KnownPeer, er
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Contains(who.Auth.Roles, cli.RolePlatformAdmin) {
-		return nil, errors.New("the key is not a platform administrator's")
+	if !slices.Contains(who.Auth.Roles, cli.RolePlatformAdmin) && !slices.Contains(who.Auth.Roles, cli.RolePlatformViewer) {
+		return nil, errors.New("the key is neither a platform administrator's nor a viewer's")
 	}
 
 	for peer, err := range c.Peers().All(ctx) {

@@ -156,7 +156,7 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&k.PrincipalID, "principal", "", "principal that owns the key, such as svc_ci or usr_ann")
 	cmd.Flags().StringVar(&k.PrincipalType, "type", "", "user or service; service when left out")
-	cmd.Flags().StringArrayVar(&k.Roles, "role", nil, "tenant_customer, tenant_member, tenant_user, tenant_service, tenant_worker, tenant_admin or platform_admin; may be repeated")
+	cmd.Flags().StringArrayVar(&k.Roles, "role", nil, "tenant_customer, tenant_member, tenant_user, tenant_service, tenant_worker, tenant_admin, platform_viewer or platform_admin; may be repeated")
 	cmd.Flags().StringArrayVar(&k.AgentIDs, "agent", nil, "agent that a tenant_member may run; may be repeated")
 	cmd.Flags().StringArrayVar(&k.Scopes, "scope", nil, "narrow the role to these scopes; may be repeated")
 	cmd.Flags().DurationVar(&expires, "expires", 0, "how long it is valid; unlimited when left out")

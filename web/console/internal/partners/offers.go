@@ -112,6 +112,10 @@ type limits struct {
 
 // editBudget changes the limits of one grant.
 func editBudget(q *ui.Request) error {
+	if err := q.Need("platform:admin"); err != nil {
+		return err
+	}
+
 	var read client.Answer
 	peering, err := q.API.With(client.Call{Answer: &read}).GetPeering(q.Context(), q.PathValue("peering_id"))
 	if err != nil {

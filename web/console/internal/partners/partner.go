@@ -151,7 +151,7 @@ func showPartner(q *ui.Request) error {
 
 	if peerings != nil {
 		v.Status = v.Partner.Health()
-	} else if q.Operator() { // no node has answered yet, or the peering has ended
+	} else if q.ViewsCluster() { // no node has answered yet, or the peering has ended
 		p, err := q.API.GetPeering(q.Probe(), name)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return err
@@ -166,7 +166,7 @@ func showPartner(q *ui.Request) error {
 		}
 	}
 
-	if q.May("tenants:admin") {
+	if q.MayView("tenants:admin") {
 		v.Sold, err = readOffers(q, q.API.OffersWithHealth(name))
 		v.ok("the offers", err)
 	}
@@ -178,7 +178,7 @@ func showPartner(q *ui.Request) error {
 func showCustomer(q *ui.Request) (err error) {
 	c := readCustomer(q, q.PathValue("tenant_id"))
 	v := &partnerView{Buyer: localPrefix + c.ID, Title: c.Name, Status: c.Status}
-	if q.May("tenants:admin") {
+	if q.MayView("tenants:admin") {
 		if v.Sold, err = readOffers(q, q.API.OffersWithHealth(v.Buyer)); err != nil {
 			return err
 		}
@@ -222,19 +222,20 @@ func (v *partnerView) readBought(q *ui.Request) {
 // show reads what partners and customers have in common.
 func (v *partnerView) show(q *ui.Request, peerings []string) error {
 	ctx, agentName := q.Context(), q.AgentNames()
-	if q.May("runs:read") {
+	if q.MayView("runs:read") {
 		view, err := trends.ReadFitted(trendDays, func(days int) (*trends.View, error) {
 			query := client.TrendQuery{Days: days, Buyer: v.Buyer}
 			report, err := q.API.RunTrends(ctx, query)
-			return &trends.View{Trends: report, TrendQuery: query, Money: q.May("tenants:admin"), AgentName: agentName}, err
+			return &trends.View{Trends: report, TrendQuery: query, Money: q.MayView("tenants:admin"), AgentName: agentName}, err
 		})
 		if v.ok("the trends", err) && len(view.Agents) > 0 {
 			v.Trends = view
 		}
-
+	}
+	if q.May("runs:read") {
 		v.ok("the runs", v.readFailures(q, agentName))
 	}
-	if q.Operator() {
+	if q.ViewsCluster() {
 		slices.Sort(peerings)
 		v.readLedgers(q, slices.Compact(peerings))
 	}
@@ -244,7 +245,7 @@ func (v *partnerView) show(q *ui.Request, peerings []string) error {
 		if v.Partner != nil {
 			return fault.New(fault.NotFound, "There is no peer %.130q.", v.Buyer)
 		}
-		if !q.May("tenants:admin") || !slices.Contains(knownCustomers(q), Name(v.Buyer)) {
+		if !q.MayView("tenants:admin") || !slices.Contains(knownCustomers(q), Name(v.Buyer)) {
 			return fault.New(fault.NotFound, "There is no customer %.130q.", Name(v.Buyer))
 		}
 	}
@@ -279,7 +280,8 @@ func (v *partnerView) readFailures(q *ui.Request, agentName func(string) string)
 	return nil
 }
 
-// readLedgers reads what only operators may: budgets, statements, and the receipts of other tenants.
+// readLedgers reads what only operators and viewers may: budgets, statements, and the receipts of the
+// tenants whose runs the reader can't list.
 func (v *partnerView) readLedgers(q *ui.Request, peerings []string) {
 	for _, peeringID := range peerings {
 		var answer client.Answer
@@ -314,7 +316,8 @@ func (v *partnerView) readLedgers(q *ui.Request, peerings []string) {
 			} else if s.Role == "origin" {
 				f.TenantID, ours = row.OriginTenant, row.OriginTenant
 			}
-			if ours != "" && ours != q.TenantID && len(read) < maxLists && !slices.Contains(read, f) {
+			listedAsRuns := ours == q.TenantID && q.May("runs:read")
+			if ours != "" && !listedAsRuns && len(read) < maxLists && !slices.Contains(read, f) {
 				read = append(read, f)
 				v.readFailedReceipts(q, f)
 			}

@@ -192,7 +192,7 @@ func listPartners(q *ui.Request) (err error) {
 	}
 	v.MarkFaults(q)
 
-	if q.Operator() {
+	if q.ViewsCluster() {
 		pages, err := ui.Pages(q.Context(), q.API.Peerings())
 		if err != nil {
 			return err
@@ -220,7 +220,7 @@ type customer struct {
 }
 
 func readCustomer(q *ui.Request, tenantID string) customer {
-	if q.AdminAPI && q.Operator() {
+	if q.AdminAPI && q.ViewsCluster() {
 		if t, err := q.API.GetTenant(q.Probe(), tenantID); err == nil {
 			return customer{ID: tenantID, Name: t.Name, Status: t.Status}
 		}
@@ -239,7 +239,7 @@ func knownCustomers(q *ui.Request) (tenantIDs []string) {
 			}
 		}
 	}
-	if !q.Operator() {
+	if !q.ViewsCluster() {
 		return tenantIDs
 	}
 

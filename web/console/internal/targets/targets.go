@@ -23,7 +23,9 @@ func Group() ui.Group { return ui.Group{Templates: templates} }
 
 // Table lists targets, those with a fault first, by their failed runs. A nil Table is empty.
 type Table struct {
-	Rows []Row
+	// ReadsCatalog says that the reader can open the pages of the catalog.
+	ReadsCatalog bool
+	Rows         []Row
 	// More is the number of rows that were left out.
 	More int
 	// ShowsRoutes and ShowsTargets say what tells the rows apart.
@@ -66,7 +68,7 @@ func (r Row) Cost() float64 {
 // Read returns the targets of one route, or of all routes if routeID is "". It returns nil if the reader may
 // not see them. A failure is part of the table, so that the rest of the page is still shown.
 func Read(q *ui.Request, routeID string) *Table {
-	if !q.May("runs:read") {
+	if !q.MayView("runs:read") {
 		return nil
 	}
 
@@ -78,7 +80,8 @@ func Read(q *ui.Request, routeID string) *Table {
 		return &Table{Problem: fault.Of(err).Message}
 	}
 
-	t := &Table{ShowsRoutes: routeID == "", ShowsTargets: true, Admin: q.May("tenants:admin")}
+	t := &Table{ShowsRoutes: routeID == "", ShowsTargets: true, Admin: q.MayView("tenants:admin")}
+	t.ReadsCatalog = q.May("agents:read")
 	var healthy []Row
 
 	for _, route := range stats {

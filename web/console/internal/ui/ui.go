@@ -116,6 +116,12 @@ func (q *Request) Probe() context.Context { return inprocess.Probe(q.Context()) 
 // Operator reports whether the reader is a platform administrator.
 func (q *Request) Operator() bool { return q.May("platform:admin") }
 
+// ViewsCluster reports whether the reader may read about the whole cluster, as operators and viewers may.
+func (q *Request) ViewsCluster() bool { return q.May("platform:read") }
+
+// MayView is May for calls that the API also opens to the scope platform:read.
+func (q *Request) MayView(scope string) bool { return q.May(scope) || q.ViewsCluster() }
+
 // Need returns an error if the reader lacks a scope, so that nobody fills in a form that can't be sent.
 func (q *Request) Need(scope string) error {
 	switch {
