@@ -28,7 +28,7 @@ func TestConsole_Links(t *testing.T) {
 	expiringRun := acme.runBriefly()
 
 	keys := map[string]string{"platform tenant": acme.platformKey}
-	for _, role := range []string{"platform_admin", "tenant_admin", "tenant_user", "tenant_service", "tenant_member"} {
+	for _, role := range []string{"platform_admin", "platform_viewer", "tenant_admin", "tenant_user", "tenant_service", "tenant_member"} {
 		keys[role] = acme.issue(role)
 	}
 	for _, scope := range []string{
@@ -134,8 +134,11 @@ var (
 // crawl signs in at base, and opens every page that links lead to.
 func crawl(t *testing.T, transport http.RoundTripper, base, key string) {
 	jar, _ := cookiejar.New(nil) // it never fails
-	browser := &http.Client{Transport: transport, Jar: jar}
+	crawlWith(t, &http.Client{Transport: transport, Jar: jar}, base, key, func(string, []byte) {})
+}
 
+// crawlWith is crawl in a given browser. inspect gets the path and the content of each page.
+func crawlWith(t *testing.T, browser *http.Client, base, key string, inspect func(path string, page []byte)) {
 	type link struct{ from, to string }
 	var queue []link
 	seen := make(map[string]bool)
@@ -157,6 +160,7 @@ func crawl(t *testing.T, transport http.RoundTripper, base, key string) {
 			return
 		}
 
+		inspect(here.Path, page)
 		if label := formerName.Find(page); label != nil {
 			t.Errorf("%s: got %s, want the names peer and ruleset", here.Path, label)
 		}
