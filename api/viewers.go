@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -42,7 +43,7 @@ func (c *call) actingFor(tenantID string) (*tenancy.Auth, error) {
 }
 
 // omissionWarning accompanies a tenant's audit log that a viewer reads.
-const omissionWarning = "The records of memory and files are omitted, because they name what the tenant has stored. " +
+const omissionWarning = "The records of memory and files, and some details, are omitted, because they name what the tenant has stored. " +
 	"Only an administrator can read or verify the whole log."
 
 // omittedActions returns the prefixes of the actions that the caller may not read in an audit chain.
@@ -53,9 +54,18 @@ func (c *call) omittedActions(chain string) []string {
 	return []string{"file.", "memory."}
 }
 
-// hideDetails removes what a viewer may not read from the records of a tenant's audit log.
+// hideDetails removes what a viewer may not read from the records of a tenant's audit log. Only the
+// listed kinds of action keep details: others have a webhook's URL, or an error that quotes an input.
 func hideDetails(records []audit.Record) {
-	for _, r := range records {
+	shown := []string{"audit", "backend", "budget", "call", "http", "key", "offer", "policy", "route", "run", "tenant", "tier"}
+
+	for i := range records {
+		r := &records[i]
+		kind, _, _ := strings.Cut(r.Action, ".")
+		if !slices.Contains(shown, kind) {
+			r.Details = nil
+		}
+
 		if address, ok := r.Details["url"].(string); ok {
 			r.Details["url"] = maskedURL(address)
 		}

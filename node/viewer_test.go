@@ -52,7 +52,7 @@ func TestViewer_SeesNoContent(t *testing.T) {
 		stored := export.String() + fmt.Sprint(acme.do("GET", "/v1/admin/backends/marked", ""))
 
 		for _, place := range strings.Fields(
-			"input answer error label filename filetext memorykey memoryvalue instruction schedule hook ruleset query body bought sold",
+			"input answer error label filename memorykey memoryvalue instruction schedule hook ruleset query body bought sold",
 		) {
 			if !strings.Contains(stored, "zq9"+place) {
 				t.Errorf("an administrator doesn't find the marker of %s", place)

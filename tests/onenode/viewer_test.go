@@ -20,7 +20,7 @@ func TestViewer_Diagnoses(t *testing.T) {
 	c.buyFromGlobex(t, owner)
 
 	keyFile := filepath.Join(t.TempDir(), "on-call.key")
-	owner.want(0, "platform_viewer", "keys", "create", "--tenant", "tnt_platform", "--principal", "usr_sam", "--type", "user",
+	owner.want(0, "platform:read", "keys", "create", "--tenant", "tnt_platform", "--principal", "usr_sam", "--type", "user",
 		"--role", "platform_viewer", "--expires", "90d", "--out", keyFile)
 	t.Run("key", func(t *testing.T) { diagnose(c.workstation(t, "--key-file", keyFile)) })
 
@@ -55,7 +55,7 @@ func (c *company) buyFromGlobex(t *testing.T, owner *workstation) {
 	adminKey := filepath.Join(t.TempDir(), "main.key")
 	owner.want(0, "", "keys", "create", "--tenant", c.tenantID, "--principal", "usr_ann", "--role", "tenant_admin", "--out", adminKey)
 	owner.want(0, "", "routes", "put", "rte_far", "--agent", "agt_far", "--to", "globex", "--key-file", adminKey)
-	owner.want(0, "", "memory", "put", "notes", "private-name", "--text", "x", "--key-file", adminKey)
+	owner.want(0, "", "memory", "put", "notes", "private-name", "--value", "1", "--key-file", adminKey)
 
 	listed := func() bool { return strings.Contains(owner.want(0, "", "peers", "list"), "globex") }
 	if !harness.Poll(soon, 50*time.Millisecond, listed) {

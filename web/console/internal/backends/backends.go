@@ -31,7 +31,11 @@ func Group() ui.Group {
 }
 
 func list(q *ui.Request) error {
-	if err := q.NeedAdminAPI("tenants:admin"); err != nil {
+	scope := "tenants:admin"
+	if q.ViewsCluster() {
+		scope = "platform:read"
+	}
+	if err := q.NeedAdminAPI(scope); err != nil {
 		return err
 	}
 	page, err := q.API.Backends().Page(q.Context(), q.Query("cursor"), 0)
