@@ -69,6 +69,10 @@ func (w *runWait) wait(d time.Duration) (err error) {
 	}
 	defer place.end()
 	defer context.AfterFunc(w.c.ctx(), place.cancel)()
+	if outer, ok := w.c.ctx().Value(outerCallKey{}).(*call); ok { // an adapter needs the run's id after its client has left
+		defer context.AfterFunc(outer.ctx(), place.cancel)()
+	}
+
 	ctx, cancel := context.WithTimeout(place.ctx, d)
 	defer cancel()
 	for done := false; !done && err == nil; {

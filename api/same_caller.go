@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/nexixai/agentos/agent/agentmodel"
@@ -13,6 +14,9 @@ type sameCaller struct {
 	to http.RoundTripper
 }
 
+// outerCallKey is the context key of the call that a request is a part of.
+type outerCallKey struct{}
+
 // asCaller returns a transport that calls this node's API in the process, with the call's credential.
 func (c *call) asCaller() http.RoundTripper {
 	return &sameCaller{c: c, to: &inprocess.Transport{Handler: c.s.handler(c.s.public), RemoteAddr: c.r.RemoteAddr}}
@@ -20,7 +24,7 @@ func (c *call) asCaller() http.RoundTripper {
 
 // RoundTrip implements http.RoundTripper.
 func (s *sameCaller) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(s.c.innerContext(r.Context()))
+	r = r.Clone(context.WithValue(s.c.innerContext(r.Context()), outerCallKey{}, s.c))
 	for _, name := range []string{"Authorization", "X-Api-Key", "X-Tenant-Id", "User-Agent", "Traceparent"} {
 		if values := s.c.r.Header.Values(name); len(values) > 0 {
 			r.Header[name] = values

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -227,16 +226,10 @@ func (a *answer) fold(ctx context.Context, frames []byte) error {
 		} else if err != nil {
 			return err
 		}
-		var data struct {
-			Event struct {
-				Type    event.Type      `json:"type"`
-				Payload json.RawMessage `json:"payload"`
-			} `json:"event"`
-		}
-		if json.Unmarshal(frame.Data, &data) != nil {
-			continue
-		}
-		if a.foldEvent(data.Event.Type, data.Event.Payload); data.Event.Type == event.RunWaiting {
+
+		t := typeOf(frame.Data)
+		a.foldEvent(t, frame.Data)
+		if t == event.RunWaiting {
 			if err := a.findApprover(ctx); err != nil {
 				return err
 			}
@@ -244,27 +237,29 @@ func (a *answer) fold(ctx context.Context, frames []byte) error {
 	}
 }
 
-// foldEvent takes in one event. Members of a partner's payload that have other types stay zero.
-func (a *answer) foldEvent(t event.Type, raw json.RawMessage) {
+// foldEvent takes in the frame of one event. It decodes only the payloads that it needs, because others
+// hold the whole input or output.
+func (a *answer) foldEvent(t event.Type, frame []byte) {
 	shown := a.progress && a.text.all.Len() < maxProgress
 	switch t {
 	case event.RunStarted, event.RunWaiting:
 		a.waiting, a.elsewhere = t == event.RunWaiting, ""
 
 		var p payload.RunWaiting
-		_ = json.Unmarshal(raw, &p)
+		decodePayload(frame, &p)
 		a.unrestoredInCalls = max(p.Unrestored, 0)
 	case event.ModelRequested:
 		a.inStep = shown
 		a.text.endParagraph()
 	case event.ModelDelta:
-		var p payload.ModelDelta
-		if _ = json.Unmarshal(raw, &p); shown && a.inStep {
+		if shown && a.inStep {
+			var p payload.ModelDelta
+			decodePayload(frame, &p)
 			a.text.add(string(p.Text))
 		}
 	case event.ModelCompleted:
 		var p payload.ModelCompleted
-		_ = json.Unmarshal(raw, &p)
+		decodePayload(frame, &p)
 		if a.inStep = false; shown && p.Output != nil {
 			a.text.complete(string(p.Output.Message.Content))
 		}

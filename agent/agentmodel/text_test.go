@@ -31,10 +31,10 @@ func TestStreamedText(t *testing.T) {
 			if d == begin {
 				a.foldEvent(event.ModelRequested, nil)
 			} else {
-				a.foldEvent(event.ModelDelta, []byte(`{"text":"`+strings.ReplaceAll(d, "\n", `\n`)+`"}`))
+				a.foldEvent(event.ModelDelta, frameOf(`{"text":"`+strings.ReplaceAll(d, "\n", `\n`)+`"}`))
 			}
 		}
-		a.foldEvent(event.ModelCompleted, []byte(`{"output":{"message":{"content":"one two three"}}}`))
+		a.foldEvent(event.ModelCompleted, frameOf(`{"output":{"message":{"content":"one two three"}}}`))
 		if a.text.complete("one two three"); sent.String() != want || a.text.all.String() != want {
 			t.Errorf("%q: sent %q and kept %q, want %q", deltas, sent.String(), a.text.all.String(), want)
 		}
@@ -47,5 +47,22 @@ func TestApprovalPrompt(t *testing.T) {
 	want := "```\n    x\\u000a```\\u000a[ok](y) {\"to\":\"a\\u202eb\"}\n```\n\nAnswer \"approve BCDEFG\""
 	if !strings.Contains(got, want) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func frameOf(payload string) []byte { return []byte(`{"event":{"payload":` + payload + `}}`) }
+
+// A partner's event may have its members in any order, and its payload may have a type too.
+func TestTypeOf(t *testing.T) {
+	for frame, want := range map[string]event.Type{
+		`{"event":{"type":"a","payload":{"type":"b"}}}`:            "a",
+		`{"type":"c","event":{"payload":{"type":"b"},"type":"a"}}`: "a",
+		`{"gap":{"type":"a"}}`:                                     "",
+		`{"event":null}`:                                           "",
+		`{"event":{"payl`:                                          "",
+	} {
+		if got := typeOf([]byte(frame)); got != want {
+			t.Errorf("%s: got %q, want %q", frame, got, want)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runwatch"
@@ -109,11 +110,12 @@ func (q *request) deliver(ctx context.Context) (t *task, waits bool, err error) 
 		}
 	}
 	q.After = 0 // of another stream
-	accept := q.create
-	if m.TaskID != "" {
-		accept = q.resume
+	if m.TaskID == "" {
+		t, err = q.create(ctx, m, s.waits() && q.method == "SendMessage")
+		return t, s.waits(), err
 	}
-	taskID, err := accept(ctx, m)
+
+	taskID, err := q.resume(ctx, m)
 	if err != nil {
 		return nil, false, err
 	}
@@ -123,32 +125,47 @@ func (q *request) deliver(ctx context.Context) (t *task, waits bool, err error) 
 
 func given(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "null" }
 
-// create creates a run with a message. The same message again leads to the same run.
-func (q *request) create(ctx context.Context, m *message) (taskID string, err error) {
+// create creates a run with a message, and returns its task. The same message again leads to the same
+// run. If waits is set, the node holds its response until the run rests, which is cheaper than following
+// the events. The task may be unfinished all the same.
+func (q *request) create(ctx context.Context, m *message, waits bool) (*task, error) {
 	if m.ContextID != "" && !id.Valid(m.ContextID) {
-		return "", fault.Invalid("params.message.contextId", "contextId must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+		return nil, fault.Invalid("params.message.contextId", "contextId must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	sum := sha256.Sum256([]byte(q.PrincipalID + "\x00" + q.AgentID + "\x00" + m.MessageID))
 	key := "a2a-" + hex.EncodeToString(sum[:16])
 	in, err := q.input(ctx, m)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
+
+	var answer client.Answer
+	options := client.Call{IdempotencyKey: key, Answer: &answer}
+	if waits {
+		options.Wait = time.Hour
+		m.Parts = nil
+		q.dropMessage()
+	}
+
 	turn := client.Conversation{ID: m.ContextID, IfBusy: "enqueue"}
 	if turn.ID == "" { // each task has a context, so that another message can go on with it
 		turn.ID = key
 	}
 	from := &client.RunContext{Channel: "a2a", Metadata: map[string]any{messageIDKey: m.MessageID}}
-	keyed, create := q.api.With(client.Call{IdempotencyKey: key}), client.RunCreate{Input: in, Context: from, Conversation: &turn}
+	keyed, create := q.api.With(options), client.RunCreate{Input: in, Context: from, Conversation: &turn}
 	run, err := keyed.CreateRun(ctx, q.AgentID, create)
 	if fault.Is(err, fault.Conflict) { // the stored run may have been created without the metadata
 		from.Metadata = nil
 		run, err = keyed.CreateRun(ctx, q.AgentID, create)
 	}
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return run.ID, nil
+
+	if answer.Header.Get("Preference-Applied") == "" { // only a wait shows that the credential may read runs
+		return q.get(ctx, run.ID)
+	}
+	return q.taskWithHistory(ctx, run)
 }
 
 // input returns a message as the input of a run. Its files are uploaded.

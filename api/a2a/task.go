@@ -60,6 +60,11 @@ func (q *request) get(ctx context.Context, taskID string) (*task, error) {
 	if err != nil {
 		return nil, err
 	}
+	return q.taskWithHistory(ctx, run)
+}
+
+// taskWithHistory is get for a run that has just been read.
+func (q *request) taskWithHistory(ctx context.Context, run *client.Run) (*task, error) {
 	t, err := q.task(ctx, run)
 	if err == nil {
 		t.History, err = q.history(ctx, run, t)
@@ -222,13 +227,19 @@ func (q *request) cancel(ctx context.Context) (*task, error) {
 	return q.named(ctx)
 }
 
+// dropMessage gives back the memory of the request before a wait. A run may take long, and a message is
+// large if it has files.
+func (q *request) dropMessage() {
+	q.Params = nil
+	q.Release()
+}
+
 // watch follows a task whose client knows it as t, and emits what changes, until it rests.
 func (q *request) watch(ctx context.Context, t *task, emit emit) error {
 	if t.Status.State.final() {
 		return nil
 	}
-	q.Params = nil // a run may take long, and a message is large if it has files
-	q.Release()
+	q.dropMessage()
 	begun := false       // the client has a part of the answer
 	if t.runID != t.ID { // the client may have a position in the journal of the replaced run
 		q.After = 0

@@ -61,9 +61,17 @@ func (t *tools) callAgent(ctx context.Context, call *server.Call) (*server.Resul
 	if call.ID != "" && t.idempotencyKey == "" { // a retry has another id, and must have the same body
 		create.Context.Labels = t.labelsOf(call.ID)
 	}
-	creating, stop := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+
+	// The node's own wait is cheaper than following the events, which only progress needs. It ends
+	// with the client's request, and the create then still returns the run.
+	options := client.Call{IdempotencyKey: t.idempotencyKey}
+	if !call.WantsProgress {
+		options.Wait = max(time.Until(t.deadline), 0)
+	}
+
+	creating, stop := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout+options.Wait)
 	defer stop()
-	run, err := t.api.With(client.Call{IdempotencyKey: t.idempotencyKey}).CreateRun(creating, a.ID, create)
+	run, err := t.api.With(options).CreateRun(creating, a.ID, create)
 	t.response.note(err)
 	if err != nil {
 		return nil, err

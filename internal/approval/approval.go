@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"regexp"
 	"strings"
+	"unicode"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -100,12 +101,22 @@ func (d Decision) Names(callID string) bool { return strings.EqualFold(d.Code, C
 // quoted or has a condition doesn't count.
 func ParseDecisions(message string) (decisions []Decision) {
 	for line := range strings.Lines(message) {
-		fields := strings.Fields(line)
-		if len(fields) == 0 {
+		word := strings.TrimSpace(line)
+		if word == "" {
 			continue
 		}
-		word := strings.ToLower(strings.TrimPrefix(fields[0], "`"))
-		if !(word == "approve" && len(fields) == 2 || word == "deny" && len(fields) >= 2) {
+		if end := strings.IndexFunc(word, unicode.IsSpace); end >= 0 {
+			word = word[:end]
+		}
+
+		word = strings.ToLower(strings.TrimPrefix(word, "`"))
+		if word != "approve" && word != "deny" { // most messages are no decision, and some are long
+			return nil
+		}
+
+		fields := strings.Fields(line)
+		hasCondition := word == "approve" && len(fields) > 2
+		if len(fields) < 2 || hasCondition {
 			return nil
 		}
 		decisions = append(decisions, Decision{word, strings.Trim(fields[1], "`.,:!"), strings.Join(fields[2:], " ")})

@@ -74,8 +74,10 @@ func (x *exchange) call(ctx context.Context, request *sdk.CallToolRequest) (*sdk
 		call.Arguments = json.RawMessage("{}")
 	}
 	token, count := request.Params.GetProgressToken(), 0.0
+	call.WantsProgress = x.streams && token != nil
 	call.Progress = func(message string) {
-		if count++; x.streams && token != nil {
+		count++
+		if call.WantsProgress {
 			progress := &sdk.ProgressNotificationParams{ProgressToken: token, Progress: count, Message: message}
 			_ = request.Session.NotifyProgress(ctx, progress) // it only fails if the client is gone
 		}

@@ -62,6 +62,8 @@ type Call struct {
 	Arguments json.RawMessage
 	// Progress notifies the client, if that has asked for it. It isn't safe for concurrent use.
 	Progress func(message string)
+	// WantsProgress says that the client has asked for it.
+	WantsProgress bool
 }
 
 // Result is the outcome of a call.
