@@ -28,13 +28,13 @@ type Page[T any] struct {
 	// Next is the cursor of the next page, "" on the last one.
 	Next string
 
-	answer *Answer
+	members responseMembers
 }
 
 // Beside decodes another member of the response that contains the page.
 //
 //go:noinline
-func (p *Page[T]) Beside(name string, v any) error { return p.answer.member(name, v) }
+func (p *Page[T]) Beside(name string, v any) error { return p.members.decode(name, v) }
 
 // Page requests one page; the cursor "" means the first. limit is 1 to MaxLimit; 0 means DefaultLimit. A page may hold fewer
 // items than limit although more follow.
@@ -49,7 +49,7 @@ func (l *List[T]) Page(ctx context.Context, cursor string, limit int) (*Page[T],
 
 	p.Raw = raw.items
 	p.Next = raw.next
-	p.answer = raw.answer
+	p.members = raw.members
 	return p, nil
 }
 

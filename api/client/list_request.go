@@ -23,9 +23,9 @@ type listRequest struct {
 
 // rawPage is a Page without its decoded items.
 type rawPage struct {
-	items  []json.RawMessage
-	next   string
-	answer *Answer
+	items   []json.RawMessage
+	next    string
+	members responseMembers
 }
 
 // page requests one page, and decodes its items into the slice that items points to.
@@ -53,8 +53,8 @@ func (l *listRequest) page(ctx context.Context, cursor string, limit int, items 
 		return nil, err
 	}
 
-	p := &rawPage{answer: answer}
-	if err := p.decode(l.plural, items); err != nil {
+	p := new(rawPage)
+	if err := p.decode(answer.Body, l.plural, items); err != nil {
 		return nil, fmt.Errorf("GET %s: %w", l.path, err)
 	}
 	return p, nil
@@ -67,8 +67,12 @@ func (l *listRequest) repeatedCursor() error {
 
 // decode reads the page from its response. It decodes the items one by one, so that an error can
 // name the item.
-func (p *rawPage) decode(plural string, items any) error {
-	if err := p.answer.member(plural, &p.items); err != nil {
+func (p *rawPage) decode(body []byte, plural string, items any) (err error) {
+	p.members, err = membersOf(body)
+	if err != nil {
+		return err
+	}
+	if err := p.members.decode(plural, &p.items); err != nil {
 		return err
 	}
 
@@ -80,12 +84,8 @@ func (p *rawPage) decode(plural string, items any) error {
 		}
 	}
 
-	var beside struct {
-		Next string `json:"next_cursor"`
+	if p.members["next_cursor"] == nil {
+		return nil
 	}
-	if err := json.Unmarshal(p.answer.Body, &beside); err != nil {
-		return fmt.Errorf("failed to decode the pagination cursor: %w", err)
-	}
-	p.next = beside.Next
-	return nil
+	return p.members.decode("next_cursor", &p.next)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"slices"
 	"time"
@@ -216,12 +215,9 @@ func (n NonRedactingRulesets) Effective(policyID string) string {
 
 // NonRedactingRulesets returns the rulesets that redact nothing, among those in a response with routes,
 // an explanation or a dry run.
-func (a *Answer) NonRedactingRulesets() NonRedactingRulesets {
-	var body struct {
-		Rulesets NonRedactingRulesets `json:"non_redacting_rulesets"`
-	}
-	_ = json.Unmarshal(a.Body, &body) // any other body names none
-	return body.Rulesets
+func (a *Answer) NonRedactingRulesets() (rulesets NonRedactingRulesets) {
+	a.optional("non_redacting_rulesets", &rulesets)
+	return rulesets
 }
 
 // ExplainRoute returns where a run would go, without creating one.

@@ -93,6 +93,7 @@ only retention deletes runs.
 | files | A file whose id differs from the argument is refused, unless you add ` + "`--copy`" + `. |
 | deletion | Deleting an agent, tool, ruleset, route or backend warns of your tenant's objects that use it. ` + "`--if-unused`" + ` fails instead. |
 | streams | Events and log entries are one line of JSON each, or one YAML document. |
+| long lists | They are printed while they are read, so check the exit code: a failure may follow a part of the list. Later rows of a table may be wider. |
 
 On a terminal, tables fit the screen, from 80 columns on. Empty columns are hidden, and so are less important ones if there is
 no room; long names and texts move below their row. In a pipe or a file, a table has all its columns in a fixed order,

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"math"
 	"net/textproto"
 	"os"
 	"regexp"
@@ -18,15 +17,6 @@ import (
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
-// ReadFile reads a text file, or standard input for "-", and returns it in UTF-8.
-func (a *App) ReadFile(name string) ([]byte, error) {
-	raw, err := a.ReadAtMost(name, math.MaxInt64)
-	if err != nil {
-		return nil, err
-	}
-	return decodeText(name, raw)
-}
-
 func decodeText(name string, raw []byte) ([]byte, error) {
 	text, err := textfile.Decode(raw)
 	if err != nil {
@@ -38,7 +28,8 @@ func decodeText(name string, raw []byte) ([]byte, error) {
 // maxText is more than a node accepts in any body, in bytes.
 const maxText = 64 << 20
 
-// ReadRequestFile is ReadFile for input that has to fit in a request: a device without an end must not fill the memory first.
+// ReadRequestFile reads a text file, or standard input for "-", and returns it in UTF-8. The text has to fit
+// in a request: a device without an end must not fill the memory first.
 func (a *App) ReadRequestFile(name string) ([]byte, error) {
 	raw, err := a.ReadAtMost(name, maxText+1)
 	if err != nil {
@@ -50,17 +41,22 @@ func (a *App) ReadRequestFile(name string) ([]byte, error) {
 	return decodeText(name, raw)
 }
 
+// Open opens a file, or standard input for "-".
+func (a *App) Open(name string) (io.ReadCloser, error) {
+	if name == "-" {
+		return io.NopCloser(a.In), nil
+	}
+	return os.Open(name)
+}
+
 // ReadAtMost reads up to n bytes of a file as they are, or of standard input for "-".
 func (a *App) ReadAtMost(name string, n int64) ([]byte, error) {
-	in := a.In
-	if name != "-" {
-		file, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		in = file
+	in, err := a.Open(name)
+	if err != nil {
+		return nil, err
 	}
+	defer in.Close()
+
 	raw, err := io.ReadAll(io.LimitReader(in, n))
 	if err != nil {
 		return nil, fmt.Errorf("failed to read %s: %w", SourceName(name), err)

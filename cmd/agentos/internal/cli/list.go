@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -55,8 +56,13 @@ type Listing[T any] struct {
 	Keep func(*T) bool
 	// Members receives the other members of the response by name; the values are pointers.
 	Members map[string]any
-	// Amend, if set, changes the items before they are printed as a table.
+	// Joined, if set, is the one of Members that is a second list, of which each page has a part.
+	// JSON has all parts, whereas the pointer in Members gets only the current page's.
+	Joined string
+	// Amend, if set, changes the items of each page before they are printed as a table.
 	Amend func([]T) []T
+	// Compare, if set, sorts the table, which then holds all items. Only a short list may have it.
+	Compare func(a, b T) int
 	// Footer, if set, is called after the table.
 	Footer func()
 }
@@ -77,43 +83,73 @@ func (l Listing[T]) Command(a *App, cmd *cobra.Command) *cobra.Command {
 func (l Listing[T]) Get(a *App, cmd *cobra.Command, noun string, id func(*T) string) *cobra.Command {
 	cmd.Args = ExactArgs(1, "one "+strings.ReplaceAll(noun, "_", " ")+" id")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		items, raw, _, err := l.request(cmd.Context(), a, Paging{all: true, limit: 1})
-		if err != nil {
-			return err
-		}
-		i := slices.IndexFunc(items, func(v T) bool { return id(&v) == args[0] })
+		var item T
+		var raw json.RawMessage
+		l.Keep = func(v *T) bool { return id(v) == args[0] }
+		_, err := l.request(cmd.Context(), a, Paging{all: true, limit: 1}, func(page *client.Page[T]) error {
+			if raw == nil && len(page.Items) > 0 {
+				item, raw = page.Items[0], page.Raw[0]
+			}
+			return nil
+		})
 		switch {
-		case i < 0: // the argument isn't repeated: it may be a secret, given in place of its id
+		case err != nil:
+			return err
+		case raw == nil: // the argument isn't repeated: it may be a secret, given in place of its id
 			return Fail(ExitNotFound, fmt.Errorf("%s not found", strings.ReplaceAll(noun, "_", " ")), "")
 		case a.Output == "json":
-			return a.PrintJSON(map[string]json.RawMessage{noun: raw[i]})
+			return a.PrintJSON(map[string]json.RawMessage{noun: raw})
 		}
+
 		l.Layout.MaxLines = 0
-		return l.print(a, items[i:i+1])
+		t, row := l.table(a)
+		row(t, item)
+		return t.Flush()
 	}
 	return cmd
 }
 
-// Show requests a list and prints it: as one table, or as one JSON object with all requested items.
+// Show requests a list and prints it page by page: as one table, or as one JSON object with all
+// requested items.
 func (l Listing[T]) Show(ctx context.Context, a *App, p Paging) error {
-	items, raw, next, err := l.request(ctx, a, p)
+	if a.Output == "json" {
+		return l.showJSON(ctx, a, p)
+	}
+
+	t, row := l.table(a)
+	var sorted []T
+	count := 0
+	next, err := l.request(ctx, a, p, func(page *client.Page[T]) error {
+		items := page.Items
+		if l.Amend != nil {
+			items = l.Amend(items)
+		}
+		count += len(items)
+		t.nonRedacting = a.nonRedacting
+
+		if l.Compare != nil {
+			sorted = append(sorted, items...)
+			return nil
+		}
+		for _, item := range items {
+			row(t, item)
+		}
+		return t.FlushIfLong()
+	})
 	if err != nil {
 		return err
 	}
-	if a.Output == "json" {
-		body := map[string]any{l.Plural: raw, "next_cursor": nil}
-		if next != "" {
-			body["next_cursor"] = next
-		}
-		maps.Copy(body, l.Members)
-		return a.PrintJSON(body)
+
+	slices.SortStableFunc(sorted, l.Compare)
+	for _, item := range sorted {
+		row(t, item)
 	}
-	if l.Amend != nil {
-		items = l.Amend(items)
-	}
-	if err := l.print(a, items); err != nil {
+	if count == 0 && t.OnTerminal() {
+		a.Say("%s", l.emptyText())
+	} else if err := t.Flush(); err != nil {
 		return err
 	}
+
 	if l.Footer != nil {
 		l.Footer()
 	}
@@ -123,28 +159,62 @@ func (l Listing[T]) Show(ctx context.Context, a *App, p Paging) error {
 	return nil
 }
 
-// print prints the items as a table. On a terminal, a list without items is a message.
-func (l Listing[T]) print(a *App, items []T) error {
-	v := View[T]{l.Heads, l.Row, l.Layout}
-	if TerminalWidth(a.Out) > 0 {
-		if len(items) == 0 {
-			text := "no " + strings.ReplaceAll(l.Plural, "_", " ") + " found"
-			if l.Hide != nil {
-				text += "; --all includes " + l.Hidden
+func (l Listing[T]) showJSON(ctx context.Context, a *App, p Paging) error {
+	out := a.NewListPrinter(l.Plural)
+	var joined spool
+	defer joined.close()
+
+	next, err := l.request(ctx, a, p, func(page *client.Page[T]) error {
+		if l.Joined != "" {
+			var part []json.RawMessage
+			if err := page.Beside(l.Joined, &part); err != nil {
+				return err
 			}
-			a.Say("%s", text)
-			return nil
+			if err := joined.add(part); err != nil {
+				return err
+			}
 		}
-		if l.Terminal != nil {
-			v = *l.Terminal
+		return out.Print(page.Raw...)
+	})
+	if err != nil {
+		return err
+	}
+
+	if l.Joined != "" {
+		out.BeginList(l.Joined)
+		if err := joined.each(out.Print); err != nil {
+			return err
 		}
 	}
+
+	rest := map[string]any{"next_cursor": nil}
+	if next != "" {
+		rest["next_cursor"] = next
+	}
+	maps.Copy(rest, l.Members)
+	delete(rest, l.Joined)
+	return out.End(rest)
+}
+
+// table returns the empty table for the output, and the function that adds an item to it.
+func (l Listing[T]) table(a *App) (*Table, func(*Table, T)) {
+	v := View[T]{l.Heads, l.Row, l.Layout}
+	if TerminalWidth(a.Out) > 0 && l.Terminal != nil {
+		v = *l.Terminal
+	}
+
 	t := a.NewTable(v.Heads...)
 	t.Layout = v.Layout
-	for _, item := range items {
-		v.Row(t, item)
+	return t, v.Row
+}
+
+// emptyText is what a terminal shows instead of a table without rows.
+func (l Listing[T]) emptyText() string {
+	text := "no " + strings.ReplaceAll(l.Plural, "_", " ") + " found"
+	if l.Hide != nil {
+		text += "; --all includes " + l.Hidden
 	}
-	return t.Flush()
+	return text
 }
 
 // ShowAll is Show for a command that has no flags for pages.
@@ -154,57 +224,71 @@ func (l Listing[T]) ShowAll(ctx context.Context, a *App) error {
 
 // ShowLines requests a list, and prints each item as one line of JSON.
 func (l Listing[T]) ShowLines(ctx context.Context, a *App, p Paging) error {
-	_, raw, _, err := l.request(ctx, a, p)
-	if err != nil {
-		return err
-	}
-	return a.PrintJSONLines(raw...)
+	_, err := l.request(ctx, a, p, func(page *client.Page[T]) error { return a.PrintJSONLines(page.Raw...) })
+	return err
 }
 
-// request requests the items to show, decoded and as received.
-// next is the cursor to continue from, "" at the end.
-func (l Listing[T]) request(ctx context.Context, a *App, p Paging) (items []T, raw []json.RawMessage, next string, err error) {
+// request passes each page to show, with only the items to show. next is the cursor to continue from,
+// "" at the end.
+func (l Listing[T]) request(ctx context.Context, a *App, p Paging, show func(*client.Page[T]) error) (next string, err error) {
 	if p.limit < 1 || p.limit > client.MaxLimit {
-		return nil, nil, "", UsageError("invalid --limit %d: must be between 1 and %d", p.limit, client.MaxLimit)
+		return "", UsageError("invalid --limit %d: must be between 1 and %d", p.limit, client.MaxLimit)
 	}
 	if p.all && p.cursor != "" {
-		return nil, nil, "", UsageError("--all and --cursor can't be used together")
+		return "", UsageError("--all and --cursor can't be used together")
 	}
 	if p.all || a.Output == "json" {
 		l.Hide = nil
 	}
-	raw = []json.RawMessage{}
+
 	err = a.WithConn(l.Role, func(c *Conn) error {
 		from := l.From(c.Client)
-		pages := from.Pages(ctx)
+		pages, room := from.Pages(ctx), math.MaxInt
 		if !p.all {
-			pages = l.enough(ctx, from, p)
+			pages, room = l.enough(ctx, from, p), p.limit
 		}
+
 		for page, err := range pages {
 			if err != nil {
 				return err
 			}
 			a.SayWarnings(c)
-			for i := range page.Items {
-				if v := &page.Items[i]; (l.Hide == nil || !l.Hide(v)) && (l.Keep == nil || l.Keep(v)) {
-					items, raw = append(items, page.Items[i]), append(raw, page.Raw[i])
-				}
-			}
 			for name, into := range l.Members {
 				if err := page.Beside(name, into); err != nil {
 					return err
 				}
 			}
-			if next = page.Next; !p.all && len(items) >= p.limit {
-				break
+
+			shown := l.filter(page)
+			next = page.Next
+			if len(shown.Items) > room { // only a table can hide items, and it doesn't show the cursor
+				shown.Items, shown.Raw = shown.Items[:room], shown.Raw[:room]
+				next = "more"
+			}
+
+			room -= len(shown.Items)
+			if err := show(shown); err != nil || room == 0 {
+				return err
 			}
 		}
 		return nil
 	})
-	if !p.all && len(items) > p.limit { // only a table can hide items, and it doesn't show the cursor
-		items, raw, next = items[:p.limit], raw[:p.limit], "more"
+	return next, err
+}
+
+// filter returns a copy of a page without the items that are hidden or not kept.
+func (l Listing[T]) filter(page *client.Page[T]) *client.Page[T] {
+	shown := *page
+	shown.Items, shown.Raw = nil, nil
+
+	for i := range page.Items {
+		hidden := l.Hide != nil && l.Hide(&page.Items[i])
+		if !hidden && l.keeps(page.Items[i]) {
+			shown.Items = append(shown.Items, page.Items[i])
+			shown.Raw = append(shown.Raw, page.Raw[i])
+		}
 	}
-	return items, raw, next, err
+	return &shown
 }
 
 func (l Listing[T]) keeps(v T) bool { return l.Keep == nil || l.Keep(&v) }

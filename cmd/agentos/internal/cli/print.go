@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -16,29 +17,35 @@ import (
 
 // PrintJSON writes v as indented JSON, or with --output yaml as YAML.
 func (a *App) PrintJSON(v any) error {
-	var encoded, safe strings.Builder
+	text, err := a.format(v)
+	if err == nil {
+		_, err = a.Out.Write(text)
+	}
+	return err
+}
+
+// format returns what PrintJSON writes.
+func (a *App) format(v any) ([]byte, error) {
+	var encoded bytes.Buffer
 	enc := json.NewEncoder(&encoded)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
 	if err := enc.Encode(v); err != nil {
-		return err
+		return nil, err
 	}
 	if a.yaml {
-		text, err := objectfile.YAML([]byte(encoded.String()))
-		if err == nil {
-			_, err = a.Out.Write(text)
-		}
-		return err
+		return objectfile.YAML(encoded.Bytes())
 	}
+
+	safe := make([]byte, 0, encoded.Len())
 	for _, r := range encoded.String() { // JSON escapes only ASCII controls, but terminals obey these too
 		if r > unicode.MaxASCII && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
-			fmt.Fprintf(&safe, `\u%04x`, r)
+			safe = fmt.Appendf(safe, `\u%04x`, r)
 		} else {
-			safe.WriteRune(r)
+			safe = utf8.AppendRune(safe, r)
 		}
 	}
-	_, err := fmt.Fprint(a.Out, safe.String())
-	return err
+	return safe, nil
 }
 
 // PrintResult prints a result: v as JSON, or else the table that rows fills.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"cmp"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode/utf8"
 
 	"github.com/nexixai/agentos/api/client"
 )
@@ -26,6 +28,12 @@ type Table struct {
 	Heads  []string
 	rows   [][]entry
 	Layout Layout
+
+	// size estimates the memory of rows, in bytes.
+	size int
+	// continued says that FlushIfLong has written rows, and written has the widths of their columns.
+	continued bool
+	written   []int
 
 	nonRedacting client.NonRedactingRulesets
 }
@@ -97,32 +105,76 @@ func (t *Table) Row(cells ...any) {
 		}
 		_, all := c.(Untruncated)
 		row[i] = entry{Cell(c), all}
+		t.size += len(row[i].text) + cellOverhead
 	}
 	t.rows = append(t.rows, row)
 }
 
+// cellOverhead is roughly what a cell costs beside its text, in bytes.
+const cellOverhead = 32
+
+// FlushIfLong writes and forgets the rows so far if they have become many. Later rows continue the
+// table: on a terminal below new heads, and elsewhere in columns that are at least as wide.
+func (t *Table) FlushIfLong() error {
+	if t.size < heldOutput {
+		return nil
+	}
+
+	err := t.Flush()
+	t.rows, t.size = nil, 0
+	t.continued = true
+	return err
+}
+
 // Flush writes the table.
 func (t *Table) Flush() error {
-	if t.screen > 0 && t.Heads != nil {
+	switch {
+	case t.continued && len(t.rows) == 0:
+		return nil
+	case t.screen > 0 && t.Heads != nil:
 		return t.fit()
-	}
-	if t.screen > 0 && !slices.ContainsFunc(t.rows, func(row []entry) bool { return len(row) != 2 }) {
+	case t.screen > 0 && !slices.ContainsFunc(t.rows, func(row []entry) bool { return len(row) != 2 }):
 		return t.pairs()
 	}
-	w := tabwriter.NewWriter(t.w, 0, 0, len(Gap), ' ', 0)
-	if t.Heads != nil {
-		fmt.Fprintln(w, strings.Join(t.Heads, "\t"))
+
+	rows := t.rows
+	if t.Heads != nil && !t.continued {
+		rows = append([][]entry{t.headRow()}, rows...)
 	}
-	for _, row := range t.rows {
+
+	out := bufio.NewWriter(t.w)
+	w := tabwriter.NewWriter(out, 0, 0, len(Gap), ' ', 0)
+	before := slices.Clone(t.written)
+	for _, row := range rows {
 		for i, c := range row {
-			if i > 0 {
-				fmt.Fprint(w, "\t")
+			if i == len(row)-1 {
+				fmt.Fprint(w, c.text)
+				break
 			}
-			fmt.Fprint(w, c.text)
+
+			if i == len(t.written) {
+				t.written = append(t.written, 0)
+			}
+			width := utf8.RuneCountInString(c.text) // as tabwriter counts
+			t.written[i] = max(t.written[i], width)
+
+			padding := 0
+			if i < len(before) {
+				padding = max(before[i]-width, 0)
+			}
+			fmt.Fprint(w, c.text, strings.Repeat(" ", padding), "\t")
 		}
 		fmt.Fprintln(w)
 	}
-	return w.Flush()
+	return cmp.Or(w.Flush(), out.Flush())
+}
+
+func (t *Table) headRow() []entry {
+	heads := make([]entry, len(t.Heads))
+	for i, h := range t.Heads {
+		heads[i].text = h
+	}
+	return heads
 }
 
 // pairs writes names with their values, which are folded.
@@ -152,15 +204,16 @@ func (t *Table) fit() error {
 		}
 	}
 	beside, below := t.arrange(shown)
-	heads := make([]entry, len(t.Heads))
-	for i, h := range t.Heads {
-		heads[i].text = h
+	widths := make([]int, len(t.Heads))
+	for i := range widths {
+		widths[i] = t.width(i)
 	}
+
 	var b strings.Builder
-	for _, row := range append([][]entry{heads}, t.rows...) {
-		b.WriteString(t.lines(row, beside, ""))
+	for _, row := range append([][]entry{t.headRow()}, t.rows...) {
+		b.WriteString(t.lines(row, beside, widths, ""))
 		for _, columns := range below {
-			if under := t.lines(row, columns, Gap); strings.Trim(under, " -\n") != "" {
+			if under := t.lines(row, columns, widths, Gap); strings.Trim(under, " -\n") != "" {
 				b.WriteString(under)
 			}
 		}
@@ -255,14 +308,14 @@ func (t *Table) isCut(column int, c entry) bool {
 }
 
 // lines formats some columns of a row. The last of them is folded into the room that there is.
-func (t *Table) lines(row []entry, columns []int, indent string) string {
+func (t *Table) lines(row []entry, columns, widths []int, indent string) string {
 	line := indent
 	for at, i := range columns {
 		if i >= len(row) {
 			break
 		}
 		if at < len(columns)-1 {
-			line += pad(row[i].text, t.width(i)) + Gap
+			line += pad(row[i].text, widths[i]) + Gap
 			continue
 		}
 		before := TextWidth(line)

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -75,10 +74,7 @@ func catalogOffers(a *cli.App, agent cli.AgentName) cli.Listing[client.CatalogEn
 	list.Keep = func(e *client.CatalogEntry) bool {
 		return cmp.Or(agent.Organization, e.Organization) == e.Organization
 	}
-	list.Amend = func(entries []client.CatalogEntry) []client.CatalogEntry {
-		slices.SortStableFunc(entries, peerstate.CompareOffers)
-		return entries
-	}
+	list.Compare = peerstate.CompareOffers
 	return list
 }
 

@@ -269,11 +269,14 @@ unsigned_lines. A platform administrator can name any tenant with --tenant.`,
 		Args:    cli.NoArgs,
 		PreRunE: a.AgentFilter(&f.AgentID),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			err := listReceipts(cmd.Context(), a, cli.RoleTenantAdmin, f, p)
-			if f.TenantID = a.Tenant; err != nil && a.Tenant != "" { // there may be no key of that tenant
-				if listReceipts(cmd.Context(), a, cli.RolePlatformAdmin, f, p) == nil {
-					return nil
-				}
+			began, err := listReceipts(cmd.Context(), a, cli.RoleTenantAdmin, f, p)
+			if err == nil || began || a.Tenant == "" {
+				return err
+			}
+
+			f.TenantID = a.Tenant // there may be no key of that tenant
+			if began, again := listReceipts(cmd.Context(), a, cli.RolePlatformAdmin, f, p); began {
+				return again
 			}
 			return err
 		},
@@ -288,21 +291,11 @@ unsigned_lines. A platform administrator can name any tenant with --tenant.`,
 	return cmd
 }
 
-// unsignedLines collects the unsigned lines of all responses of a list.
-type unsignedLines []client.ReceiptSummary
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (u *unsignedLines) UnmarshalJSON(raw []byte) error {
-	var more []client.ReceiptSummary
-	err := json.Unmarshal(raw, &more)
-	*u = append(*u, more...)
-	return err
-}
-
-func listReceipts(ctx context.Context, a *cli.App, role string, f client.ReceiptFilter, p cli.Paging) error {
-	unsigned := unsignedLines{}
+// listReceipts prints the list, and reports whether its first page has arrived.
+func listReceipts(ctx context.Context, a *cli.App, role string, f client.ReceiptFilter, p cli.Paging) (began bool, err error) {
+	var unsigned []client.ReceiptSummary // of the current page; nil before the first
 	list := cli.Listing[client.Receipt]{
-		Role: role, Plural: "receipts", Members: map[string]any{"unsigned_lines": &unsigned},
+		Role: role, Plural: "receipts", Members: map[string]any{"unsigned_lines": &unsigned}, Joined: "unsigned_lines",
 		From:   func(c *client.Client) *client.List[client.Receipt] { return c.FindReceipts(f) },
 		Heads:  []string{"run", "agent", "origin", "executor", "status", "cost", "state", "completed"},
 		Layout: cli.Layout{Optional: []string{"origin", "status", "executor", "completed"}},
@@ -318,9 +311,13 @@ func listReceipts(ctx context.Context, a *cli.App, role string, f client.Receipt
 			for _, line := range unsigned {
 				all = append(all, client.Receipt{Summary: line})
 			}
+			unsigned = []client.ReceiptSummary{} // decoding into used elements would keep their omitted fields
+
 			slices.SortStableFunc(all, func(x, y client.Receipt) int { return cmp.Compare(y.Summary.RunID, x.Summary.RunID) })
 			return all
 		},
 	}
-	return list.Show(ctx, a, p)
+
+	err = list.Show(ctx, a, p)
+	return unsigned != nil, err
 }

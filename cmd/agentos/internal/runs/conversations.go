@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 func conversationsCommand(a *cli.App) *cobra.Command {
@@ -82,12 +83,6 @@ type conversation struct {
 	At      time.Time `json:"last_run_at"`
 }
 
-// conversationList is the output of "conversations list".
-type conversationList struct {
-	Conversations []conversation `json:"conversations"`
-	Truncated     bool           `json:"truncated"`
-}
-
 // maxScannedRuns bounds the search without --all. The API lists runs, not conversations.
 const maxScannedRuns = 10_000
 
@@ -105,19 +100,19 @@ func conversationsListCommand(a *cli.App) *cobra.Command {
 			if limit < 1 {
 				return cli.UsageError("invalid --limit %d: must be at least 1", limit)
 			}
-			list, err := listConversations(cmd.Context(), c.Client, f, limit, all)
-			if err != nil {
-				return err
+			list := func(show func(conversation) error) (truncated bool, err error) {
+				return listConversations(cmd.Context(), c.Client, f, limit, all, show)
 			}
-			if list.Truncated {
-				defer a.Say("more results may be available; use --all to list them")
+
+			printList := printConversationTable
+			if a.Output == "json" {
+				printList = printConversationJSON
 			}
-			return a.PrintResult(list, func(t *cli.Table) {
-				t.Layout = cli.Layout{Optional: []string{"last run", "last used"}}
-				for _, v := range list.Conversations {
-					t.Row(v.ID, v.AgentID, v.Status, v.At, v.RunID)
-				}
-			}, "conversation", "agent", "status", "last used", "last run")
+			truncated, err := printList(a, list)
+			if err == nil && truncated {
+				a.Say("more results may be available; use --all to list them")
+			}
+			return err
 		}),
 	}
 	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only conversations with this agent")
@@ -127,28 +122,65 @@ func conversationsListCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func listConversations(ctx context.Context, c *client.Client, f client.RunFilter, limit int, all bool) (*conversationList, error) {
-	list := &conversationList{Conversations: []conversation{}}
-	seen, scanned := map[string]bool{"": true}, 0
+// conversationSource passes conversations to show, and reports whether there may be more.
+type conversationSource func(show func(conversation) error) (truncated bool, err error)
+
+func printConversationTable(a *cli.App, list conversationSource) (truncated bool, err error) {
+	t := a.NewTable("conversation", "agent", "status", "last used", "last run")
+	t.Layout = cli.Layout{Optional: []string{"last run", "last used"}}
+
+	truncated, err = list(func(v conversation) error {
+		t.Row(v.ID, v.AgentID, v.Status, v.At, v.RunID)
+		return t.FlushIfLong()
+	})
+	if err != nil {
+		return false, err
+	}
+	return truncated, t.Flush()
+}
+
+func printConversationJSON(a *cli.App, list conversationSource) (truncated bool, err error) {
+	out := a.NewListPrinter("conversations")
+
+	truncated, err = list(func(v conversation) error { return out.Print(rawjson.MustMarshal(v)) })
+	if err != nil {
+		return false, err
+	}
+	return truncated, out.End(map[string]bool{"truncated": truncated})
+}
+
+func listConversations(
+	ctx context.Context, c *client.Client, f client.RunFilter, limit int, all bool, show func(conversation) error,
+) (truncated bool, err error) {
+	seen := map[string]bool{"": true}
+	scanned, shown := 0, 0
 	for r, err := range c.Runs(f).All(ctx) {
 		if err != nil {
-			return nil, err
+			return false, err
 		}
-		if scanned++; !all && (len(list.Conversations) == limit || scanned > maxScannedRuns) {
-			list.Truncated = true
-			break
+
+		scanned++
+		enough := shown == limit || scanned > maxScannedRuns
+		if enough && !all {
+			return true, nil
 		}
 		if seen[r.ConversationID] {
 			continue
 		}
-		seen[r.ConversationID], f.ConversationID = true, r.ConversationID
-		switch last, err := latestTurn(ctx, c, f); { // runs keep the id of a deleted conversation
-		case err == nil:
-			list.Conversations = append(list.Conversations,
-				conversation{r.ConversationID, last.AgentID, last.ID, last.State(), last.CreatedAt})
-		case !fault.Is(err, fault.NotFound):
-			return nil, err
+		seen[r.ConversationID] = true
+
+		f.ConversationID = r.ConversationID
+		last, err := latestTurn(ctx, c, f)
+		if fault.Is(err, fault.NotFound) { // runs keep the id of a deleted conversation
+			continue
 		}
+		if err == nil {
+			err = show(conversation{r.ConversationID, last.AgentID, last.ID, last.State(), last.CreatedAt})
+		}
+		if err != nil {
+			return false, err
+		}
+		shown++
 	}
-	return list, nil
+	return false, nil
 }

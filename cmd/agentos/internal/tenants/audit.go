@@ -1,12 +1,8 @@
 package tenants
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,8 +10,6 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
-	"github.com/nexixai/agentos/peer/trust"
-	"github.com/nexixai/agentos/tenancy/audit"
 )
 
 func auditCommand(a *cli.App) *cobra.Command {
@@ -91,181 +85,6 @@ func auditRole(a *cli.App) string {
 		return cli.RolePlatformAdmin
 	}
 	return cli.RoleTenantAdmin
-}
-
-// verdict is the result of verifying one chain.
-type verdict struct {
-	Chain   string `json:"chain"`
-	OK      bool   `json:"ok"`
-	Records int    `json:"records"`
-	// Deleted is how many records were deleted at the beginning, and SignedBy the fingerprint of the CA whose node has signed for that.
-	Deleted  uint64 `json:"deleted,omitempty"`
-	SignedBy string `json:"signed_by,omitempty"`
-	Error    string `json:"error,omitempty"`
-}
-
-func auditVerifyCommand(a *cli.App) *cobra.Command {
-	var file, ca string
-	cmd := &cobra.Command{
-		Use:   "verify",
-		Short: "Verify that no audit record was edited, removed, added or moved",
-		Long: `Verify the hash chain of an audit log from its first record to its last. By default the command reads
-the logs of all tenants from the node, or only that of --tenant.
-
-With --file it reads a file written by "audit list --all --lines" (or --output json), and calls no node. To detect
-records missing at the end of a file, compare the number of records.
-
-If retention has deleted the oldest records, a record signed by a node takes their place. The fingerprint of the node's
-CA identifies the signing organisation. For a file, compare it with the one that you know, or pass that as
---ca-fingerprint.`,
-		Example: "  agentos audit verify\n  agentos audit verify --file audit.jsonl",
-		Args:    cli.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var found []verdict
-			var err error
-			if file != "" {
-				found, err = verifyFile(a, file, ca)
-			} else {
-				found, err = verifyNode(cmd.Context(), a, ca)
-			}
-			if err != nil {
-				return err
-			}
-			return printVerdicts(a, found)
-		},
-	}
-	cmd.Flags().StringVar(&file, "file", "", "file of records; - reads standard input")
-	cmd.Flags().StringVar(&ca, "ca-fingerprint", "", "SHA-256 of the CA certificate whose nodes may sign for deleted records; by default the node's CA, or any CA with --file")
-	return cmd
-}
-
-func printVerdicts(a *cli.App, found []verdict) error {
-	var broken error
-	for _, v := range found {
-		if !v.OK {
-			broken = errors.Join(broken, errors.New(v.Error))
-		}
-	}
-	err := a.PrintResult(map[string]any{"ok": broken == nil, "chains": found}, func(t *cli.Table) {
-		for _, v := range found {
-			result := "whole"
-			if !v.OK {
-				result = "BROKEN"
-			}
-			deleted := ""
-			if v.Deleted > 0 {
-				deleted = fmt.Sprintf("%d, signed under CA %.16s…", v.Deleted, v.SignedBy)
-			}
-			t.Row(v.Chain, result, v.Records, deleted)
-		}
-	}, "chain", "result", "records", "deleted records")
-	return errors.Join(err, broken)
-}
-
-// verifyText verifies records that are given one per line. cas are the fingerprints of the CAs whose nodes may sign for deleted records; if there are none,
-// any may.
-func verifyText(chain string, text []byte, head *audit.Head, cas ...string) verdict {
-	found, err := audit.Verify(audit.Lines(bytes.NewReader(text)), head, trust.CheckSignature(cas...))
-	v := verdict{Chain: chain, OK: err == nil, Records: found.Records}
-	if found.Cut != nil {
-		v.Deleted, v.SignedBy = found.Cut.Sequence, found.Cut.SignedBy
-	}
-	if err != nil {
-		v.Error = err.Error()
-	}
-	return v
-}
-
-// fingerprints returns a list with the text, unless that is "".
-func fingerprints(text string) []string {
-	if text == "" {
-		return nil
-	}
-	return []string{text}
-}
-
-func verifyFile(a *cli.App, name, ca string) ([]verdict, error) {
-	raw, err := a.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	var list struct {
-		Records []json.RawMessage `json:"records"`
-	}
-	if json.Unmarshal(raw, &list) == nil && list.Records != nil { // the output of --output json
-		if raw, err = cli.AppendLines(nil, list.Records...); err != nil {
-			return nil, err
-		}
-	}
-	v := verifyText(name, raw, nil, fingerprints(ca)...)
-	if v.OK && v.Records == 0 { // every chain starts with a record: the creation of its tenant, or of its node
-		v.OK, v.Error = false, fmt.Sprintf("%s contains no audit record", name)
-	}
-	return []verdict{v}, nil
-}
-
-func verifyNode(ctx context.Context, a *cli.App, ca string) (found []verdict, err error) {
-	err = a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
-		chains := []string{a.Tenant}
-		if a.Tenant == "" {
-			chains = []string{client.PlatformChain} // listed first
-			for t, err := range c.Tenants().All(ctx) {
-				if err != nil {
-					return err
-				}
-				if t.ID == client.PlatformChain { // an earlier release has allowed it
-					fmt.Fprintln(a.Err, "Skipped the audit log of the tenant named platform: reading it requires a key of that tenant.")
-					continue
-				}
-				chains = append(chains, t.ID)
-			}
-		}
-		for _, chain := range chains {
-			v, err := verifyChain(ctx, c, chain, ca)
-			if err != nil {
-				return fmt.Errorf("failed to verify the audit log of %s: %w", chain, err)
-			}
-			found = append(found, v)
-		}
-		return nil
-	})
-	return found, err
-}
-
-// verifyChain reads one chain, and verifies it up to the head that the node returns with the last page. Records may be deleted while it reads, so it reads
-// a broken chain again.
-func verifyChain(ctx context.Context, c *cli.Conn, chain, ca string) (v verdict, err error) {
-	for range 2 {
-		if v, err = readChain(ctx, c, chain, ca); err != nil || v.OK {
-			break
-		}
-	}
-	return v, err
-}
-
-func readChain(ctx context.Context, c *cli.Conn, chain, ca string) (verdict, error) {
-	cas := fingerprints(ca)
-	var text []byte
-	var head *audit.Head
-	for page, err := range c.Audit(client.AuditFilter{TenantID: chain}).Pages(ctx) {
-		if err != nil {
-			return verdict{}, err
-		}
-		if text, err = cli.AppendLines(text, page.Raw...); err != nil {
-			return verdict{}, err
-		}
-		if err := page.Beside("head", &head); err != nil {
-			return verdict{}, err
-		}
-		if ca == "" {
-			var present string
-			var former []string
-			_ = page.Beside("ca_fingerprint", &present)
-			_ = page.Beside("former_ca_fingerprints", &former)
-			cas = append(fingerprints(present), former...)
-		}
-	}
-	return verifyText(chain, text, head, cas...), nil
 }
 
 func auditRetentionCommand(a *cli.App) *cobra.Command {
