@@ -263,6 +263,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		hub.Close()
 		w.routes.Close()
 		ledgers.Close()
+		w.memory.Close()
 		w.store.Close()
 		w.tenants.Close()
 	})
