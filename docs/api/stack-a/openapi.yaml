@@ -4608,6 +4608,43 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/admin/cluster/secrets:
+    get:
+      operationId: clusterSecretsList
+      tags: [admin]
+      summary: List the secrets that only their sources can replace, without their values
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: All secrets, administrators' keys first. The list has no pages.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterSecretList"}
+              examples:
+                secrets: {externalValue: examples/cluster-secrets.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
   /v1/admin/cluster/join-secrets:
     get:
       operationId: joinSecretsList
@@ -6035,6 +6072,46 @@ paths:
               schema: {$ref: "#/components/schemas/AdminSetupCreated"}
               examples:
                 one: {externalValue: examples/admin-setup.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/admin:rekey:
+    post:
+      operationId: adminRekey
+      tags: [admin]
+      summary: Announce the key that is to replace the seal key
+      description: >-
+        Served only by the socket `admin.sock` in a node's data directory, so no API key can call it. The cluster switches once the
+        settings of all members yield the key. Repeating the request is harmless. The audit log records `cluster.seal_key.announce`.
+      security: []
+      x-agentos-door: socket
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AdminRekey"}
+            examples:
+              one: {externalValue: examples/admin-rekey.request.json}
+      responses:
+        "200":
+          description: The key is announced, or in use.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AdminRekeyAnswer"}
+              examples:
+                one: {externalValue: examples/admin-rekey.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
@@ -9583,6 +9660,22 @@ components:
           maxItems: 32
           items: {type: string, maxLength: 255}
           description: "For the audit log; at most 255 bytes each."
+    AdminRekey:
+      type: object
+      required: [seal_key]
+      properties:
+        seal_key: {type: string, description: "The new seal key: 32 bytes in base64."}
+        force: {type: boolean, description: "Abandon another announced key, and proceed although a peer can't follow a new CA, or the CA is a company's."}
+        issue_join_secret: {type: boolean, description: "Return a new join secret of this node, unless `join_secret_id` is one of the new key."}
+        join_secret_id: {type: string, description: The id of the node's present join secret.}
+    AdminRekeyAnswer:
+      type: object
+      required: [fingerprint, loaded, correlation_id]
+      properties:
+        fingerprint: {type: string, description: Of the new seal key.}
+        loaded: {type: boolean, description: The node's own settings have yielded the key.}
+        join_secret: {type: string, description: A secret with which this node can join again. It is returned only once.}
+        correlation_id: {type: string}
     AdminSetupCreated:
       type: object
       required: [expires_at, correlation_id]
@@ -9735,6 +9828,47 @@ components:
           properties:
             allow: {type: array, items: {type: string}, description: "What the drill may use, such as `models`."}
         ca: {$ref: "#/components/schemas/ClusterCA"}
+        seal_key: {$ref: "#/components/schemas/ClusterSealKey"}
+    ClusterSealKey:
+      type: object
+      description: The fingerprints of the keys that encrypt the cluster's secrets. Missing while this node doesn't know them.
+      required: [fingerprint, former, exposed, old_node_keys]
+      properties:
+        fingerprint: {type: string, description: Of the key in use.}
+        former:
+          type: array
+          description: "The keys that were replaced, the latest first. Only a backup from before `replaced_at` needs one."
+          items:
+            type: object
+            required: [fingerprint, replaced_at]
+            properties:
+              fingerprint: {type: string}
+              replaced_at: {type: string, format: date-time, pattern: "Z$"}
+        next:
+          type: object
+          description: The announced key. Missing if there is none.
+          required: [fingerprint, waits_for]
+          properties:
+            fingerprint: {type: string}
+            waits_for: {type: array, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "Members that lack the key, or don't respond."}
+        exposed: {type: array, items: {type: string}, description: "What a former key still decrypts, and the leader is replacing: `ca` and `gossip_key`."}
+        old_node_keys: {type: array, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: Members whose private key from before the switch still admits them.}
+    ClusterSecretList:
+      type: object
+      required: [secrets, correlation_id]
+      properties:
+        secrets: {type: array, items: {$ref: "#/components/schemas/ListedSecret"}}
+        correlation_id: {type: string}
+    ListedSecret:
+      type: object
+      required: [kind, id, exposed, replace]
+      properties:
+        tenant_id: {type: string, description: Missing for a secret of the whole cluster.}
+        kind: {type: string, description: "Such as `admin_key`, `backend_key` or `webhook`. More kinds may come."}
+        id: {type: string, description: Of the record or the setting that has the secret.}
+        count: {type: integer, description: The number of personal logins that the row stands for.}
+        exposed: {type: boolean, description: Whoever had the machines before the seal key was last replaced may know the secret.}
+        replace: {type: string, description: How to replace the secret.}
     ClusterCA:
       type: object
       description: The CA that signs the certificates of the organisation's nodes. Missing while this node doesn't know it.
