@@ -123,6 +123,8 @@ type Tool struct {
 	// SealedSecrets are the encrypted secrets of a stored tool, whose Config has masks in their place. It
 	// is empty in a tool that a kind gets to invoke. Only the node sets it, and it is never shown.
 	SealedSecrets []byte `json:"sealed_secrets,omitempty"`
+	// openedFrom is the SealedSecrets from which an open tool has some of its secrets, or nil.
+	openedFrom []byte
 	// OAuthBinding identifies what the tool's OAuth tokens are for, if its URL is sealed. Commands need
 	// it, and can't derive it from the masked URL. Only the node sets it, and it is never shown.
 	OAuthBinding string `json:"oauth_binding,omitempty"`

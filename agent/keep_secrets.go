@@ -74,6 +74,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 			"config.%s must be entered again, because the tool's URL or other connection settings have changed.", kept)
 	}
 	by.Editions = cmp.Or(by.Editions, tenancy.Edition(found.UpdatedAt))
+	t.openedFrom = found.openedFrom
 	t.Config, err = rawjson.Marshal(config)
 	return err
 }

@@ -67,6 +67,7 @@ func (c *Catalog) keepURL(ctx context.Context, by *tenancy.Actor, t *Tool) error
 	}
 
 	t.Config = rawjson.Object(members)
+	t.openedFrom = stored.openedFrom
 	by.Editions = cmp.Or(by.Editions, tenancy.Edition(stored.UpdatedAt))
 	return err
 }

@@ -115,7 +115,10 @@ func (s Sealing) Seal(seal credential.Seal, t *Tool) (*Tool, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sealed.SealedSecrets, err = seal.Seal(sealPurpose(t), plain); err != nil {
+
+	sealed.openedFrom = nil
+	sealed.SealedSecrets, err = credential.Carrying(seal, t.openedFrom).Seal(sealPurpose(t), plain)
+	if err != nil {
 		return nil, err
 	}
 
@@ -137,6 +140,7 @@ func OpenTool(seal credential.Seal, t *Tool) *Tool {
 	}
 
 	opened := *t
+	opened.openedFrom = t.SealedSecrets
 	opened.SealedSecrets = nil
 	opened.OAuthBinding = ""
 

@@ -275,6 +275,7 @@ var apiRoutes = []Route{
 	platform("POST", "/v1/admin/cluster/members/{stack_id}:drain", setMember(registry.Draining)).waits(unlessBlocked),
 	platform("POST", "/v1/admin/cluster/members/{stack_id}:undrain", setMember(registry.Active)),
 	platform("DELETE", "/v1/admin/cluster/members/{stack_id}", setMember(registry.Removed)).waits(unlessBlocked),
+	platform("GET", secretsPath, (*call).listSecrets).viewers(),
 	platform("POST", "/v1/admin/cluster/join-tokens", (*call).createJoinToken),
 	platform("POST", "/v1/admin/cluster/join-secrets", (*call).createJoinSecret),
 	platform("GET", "/v1/admin/cluster/join-secrets", (*call).listJoinSecrets).viewers(),

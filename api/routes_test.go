@@ -181,6 +181,7 @@ var samples = map[string]sample{
 	"DELETE /v1/admin/cluster/members/{stack_id}":       {status: 204, viewer: closed},
 	"POST /v1/admin/cluster/join-tokens":                {status: 201, viewer: closed},
 	"POST /v1/admin/cluster/join-secrets":               {status: 201, viewer: closed, body: `{"nodes":["stk_a"]}`},
+	"GET /v1/admin/cluster/secrets":                     {status: 200, viewer: reads},
 	"GET /v1/admin/cluster/join-secrets":                {status: 200, viewer: reads},
 	"DELETE /v1/admin/cluster/join-secrets/{secret_id}": {status: 204, viewer: closed},
 	"POST /v1/federation/runs:forward":                  {status: 200, viewer: closed, body: `{"forward":{"run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}}}}`},

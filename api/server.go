@@ -35,11 +35,13 @@ import (
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/meter"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/model/route"
+	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/introduction"
@@ -163,6 +165,10 @@ type Options struct {
 	// Recover issues a platform administrator's key to whoever can use the node's socket, and revokes all others if asked to. Nil means that
 	// there is no socket.
 	Recover func(ctx context.Context, correlationID string, revokeOthers bool) (*tenancy.Recovered, uint64, error)
+	// Rekey takes a new seal key from whoever can use the node's socket. Nil means that there is no socket.
+	Rekey func(ctx context.Context, correlationID string, r cluster.RekeyRequest) (*cluster.RekeyResponse, error)
+	// Secrets lists the secrets that only their sources can replace. Nil means that there are none.
+	Secrets func(ctx context.Context, r storage.Read) ([]secret.Listed, uint64, error)
 	// AdminApart removes the admin routes from the public listener; only the admin listener then serves them.
 	AdminApart bool
 	// AdminPort is the port of the admin listener, which the public one names when it refuses an admin route.

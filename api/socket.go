@@ -15,16 +15,17 @@ var socketRoutes = []Route{
 		Method: "POST", Template: cluster.CreateSetupPath, Open: true, MaxBody: cluster.MaxCreateSetupBody, wait: never,
 		serve: (*call).createSetup,
 	},
+	{Method: "POST", Template: cluster.RekeyPath, Open: true, wait: never, serve: (*call).rekey},
 }
 
 // SocketHandler serves the socket in the node's data directory: what needs no credential elsewhere, the state of the cluster, the
-// recovery of an administrator's key, and the files for a new node.
+// recovery of an administrator's key, the files for a new node, and a new seal key.
 func (s *Server) SocketHandler() http.Handler { return s.handler(s.socket) }
 
 // readableAtSocket returns the routes of the API that the socket serves too.
 func (s *Server) readableAtSocket() (out []Route) {
 	for _, r := range s.routes {
-		if r.Open || r.showsCluster() {
+		if r.Open || r.showsCluster() || r.listsSecrets() {
 			r.Open, r.Scope = true, ""
 			out = append(out, r)
 		}

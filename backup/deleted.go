@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,7 +28,7 @@ const maxDeleted = 64 << 20
 // deletedTenants is the content of such a file. "agentos restore --deletions" takes it, too.
 type deletedTenants struct {
 	ClusterID string `json:"cluster_id"`
-	// SealKey is the fingerprint of the cluster's seal key, which a cluster that is restored from a backup keeps.
+	// SealKey is the fingerprint of the cluster's first seal key, which a cluster that is restored from a backup keeps.
 	SealKey string            `json:"seal_key,omitempty"`
 	Tenants []json.RawMessage `json:"tenant_deletions"`
 
@@ -40,7 +41,7 @@ func (t *Targets) deleted() ([]byte, error) {
 	if len(stored) == 0 {
 		return nil, nil
 	}
-	list := deletedTenants{ClusterID: t.o.ClusterID, SealKey: t.o.SealKey}
+	list := deletedTenants{ClusterID: t.o.ClusterID, SealKey: t.o.FirstSealKey()}
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		list.Tenants = append(list.Tenants, stored[key])
 	}
@@ -84,7 +85,7 @@ func (j *job) syncDeleted(ctx context.Context, list []byte) error {
 	if list == nil && !exists {
 		return nil
 	} else if list == nil {
-		list, _ = json.Marshal(deletedTenants{ClusterID: j.o.ClusterID, SealKey: j.o.SealKey, Tenants: []json.RawMessage{}})
+		list, _ = json.Marshal(deletedTenants{ClusterID: j.o.ClusterID, SealKey: j.o.FirstSealKey(), Tenants: []json.RawMessage{}})
 	}
 	var stored json.RawMessage
 	if exists && readJSON(ctx, j.at, j.deletedName(), &stored) == nil && bytes.Equal(stored, list) {
@@ -111,7 +112,7 @@ func deletedBeside(
 			return nil, nil, fmt.Errorf("%s: %w", name, err)
 		case clusterID == of.ClusterID:
 			maps.Copy(own, list.byID)
-		case err == nil && of.SealKey != "" && list.SealKey == of.SealKey:
+		case err == nil && of.SealKey != "" && list.SealKey == cmp.Or(of.FirstSealKey, of.SealKey):
 			maps.Copy(others, list.byID)
 		}
 	}

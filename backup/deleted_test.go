@@ -32,7 +32,7 @@ func TestTargets_Deleted(t *testing.T) {
 			return struct{}{}, nil
 		})
 		store := mem.New(mem.Options{Registry: reg})
-		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", SealKey: "one", StackID: "stk_a", Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
+		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", FirstSealKey: func() string { return "one" }, StackID: "stk_a", Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
 			return &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(ours)), Size: int64(len(ours))}, nil
 		}})
 		store.Start()

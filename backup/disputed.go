@@ -53,7 +53,7 @@ func (j *job) addDisputed(ctx context.Context) error {
 		return nil
 	}
 
-	list := deletedTenants{ClusterID: j.o.ClusterID, SealKey: j.o.SealKey}
+	list := deletedTenants{ClusterID: j.o.ClusterID, SealKey: j.o.FirstSealKey()}
 	for _, tenantID := range slices.Sorted(maps.Keys(disputed)) {
 		raw, err := json.Marshal(disputed[tenantID])
 		if err != nil {

@@ -49,6 +49,8 @@ type note struct {
 	ClusterID string `json:"cluster_id"`
 	SealKey   string `json:"seal_key"`
 	FileStore string `json:"file_store"`
+	// FirstSealKey is "" if SealKey is the cluster's first.
+	FirstSealKey string `json:"first_seal_key"`
 }
 
 // readNote returns the note of a stored backup. It is empty if the backup has none.

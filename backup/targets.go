@@ -26,7 +26,7 @@ import (
 // tryout is how long whoever stores a target waits at most to hear whether its place is right.
 const tryout = 3 * time.Second
 
-// Sealer encrypts secrets for the store. A trust.SealKey is one.
+// Sealer encrypts secrets for the store. A trust.Keyring is one.
 type Sealer interface {
 	Seal(purpose string, plain []byte) ([]byte, error)
 	Open(purpose string, sealed []byte) ([]byte, error)
@@ -48,9 +48,10 @@ type Options struct {
 	ClusterID, StackID string
 	// Drill refuses places that hold backups of other clusters.
 	Drill bool
-	// Seal encrypts the keys of S3; without it, this node can neither store nor use one. SealKey is its fingerprint.
-	Seal    Sealer
-	SealKey string
+	// Seal encrypts the keys of S3; without it, this node can neither store nor use one.
+	Seal Sealer
+	// FirstSealKey, unless nil, returns the fingerprint of the cluster's first seal key.
+	FirstSealKey func() string
 	// Archive, unless nil, is called after each backup.
 	Archive Archiver
 	// Outbound names the proxy and the trusted authorities.
@@ -74,6 +75,9 @@ type Targets struct {
 // New returns the targets in o.Store, which must not have been started. They must be closed.
 func New(o Options) *Targets {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
+	if o.FirstSealKey == nil {
+		o.FirstSealKey = func() string { return "" }
+	}
 	t := &Targets{o: o, failures: make(map[string]int64)}
 	t.records = tenancy.Records[Target]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	t.task = leader.Start(leader.Options{

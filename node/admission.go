@@ -34,7 +34,7 @@ func (n *Node) admit(who trust.ID, leaf *x509.Certificate) error {
 		return fault.New(fault.Forbidden, "The certificate of node %s has an unsupported key type; it must be ECDSA.", who.Name)
 	}
 	hash, err := cluster.KeyHash(pub)
-	if err == nil && hash != m.PublicKey {
+	if err == nil && !m.HasKey(hash) {
 		err = fault.New(fault.Forbidden,
 			"The certificate of node %s was rejected: another machine has replaced that node.", who.Name)
 	}
@@ -82,8 +82,8 @@ func (n *Node) serverOf(stackID string) string {
 	return m.ServerID
 }
 
-// keyOf returns the hash of a member's public key, or "" if it isn't listed.
-func (n *Node) keyOf(stackID string) string {
+// hasKey reports whether the member list has the public key with this hash for a member.
+func (n *Node) hasKey(stackID, hash string) bool {
 	m, _ := n.listed(stackID)
-	return m.PublicKey
+	return m.HasKey(hash)
 }

@@ -95,6 +95,8 @@ func (n *Node) newAPI() (*api.Server, error) {
 			Instances:      n.federation.peers,
 		},
 		Recover:        n.recoverAdmin,
+		Rekey:          n.rekey,
+		Secrets:        n.listSecrets,
 		AdminApart:     n.o.Mode == Prod,
 		AdminPort:      n.o.AdminListen[strings.LastIndexByte(n.o.AdminListen, ':')+1:],
 		AllowedOrigins: n.o.APIAllowOrigins,

@@ -64,6 +64,17 @@ func (n *Node) readPair(certFile, keyFile string) error {
 	return nil
 }
 
+// expireCertificateCheck makes the next connection look whether the certificate's file has changed.
+func (n *Node) expireCertificateCheck() {
+	if n.certs == nil {
+		return
+	}
+
+	n.certs.mu.Lock()
+	defer n.certs.mu.Unlock()
+	n.certs.checked = time.Time{}
+}
+
 // refreshCertificate loads a certificate whose file has changed. Certificate and key are rarely
 // replaced at the same instant, so the former pair stays in use until the new one is complete.
 func (n *Node) refreshCertificate() {

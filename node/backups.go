@@ -28,6 +28,11 @@ type BackupNote struct {
 	// SealKey is the fingerprint of the cluster's seal key, without which nothing in the backup that is sealed can be opened; "" if the node
 	// didn't have the key.
 	SealKey string `json:"seal_key,omitempty"`
+	// FirstSealKey is the fingerprint of the cluster's first seal key, which relates the cluster to those
+	// that were restored from it. SealKeys is the cluster's list of keys. Both are empty until the seal
+	// key is replaced.
+	FirstSealKey string        `json:"first_seal_key,omitempty"`
+	SealKeys     trust.KeyList `json:"seal_keys,omitempty"`
 	// Production says that the node belongs to production. A restore then leaves the seal key where it is.
 	Production bool `json:"production,omitempty"`
 	// ID tells a scheduled backup from one of the same name that a copy of the cluster has written.
@@ -41,13 +46,13 @@ func (n *Node) openBackups() {
 	o := backup.Options{
 		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.scheduledBackup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
 		Outbound: n.outboundFor(drill.Backups), CheckRoom: n.checkBackupRoom, Epoch: readStoreEpoch, Drill: n.drill() != nil,
-		DataDir: n.dir.Path,
+		DataDir: n.dir.Path, FirstSealKey: n.firstSealKey,
 		Archive: func(ctx context.Context, names []string, put func(string, []byte) error) error {
 			return n.w.ledger.Archive(ctx, names, put) // which is opened later
 		},
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
-		o.Seal, o.SealKey = n.guardSeal(seal), fingerprint(seal)
+		o.Seal = n.guardSeal(seal)
 	}
 	n.w.backups = backup.New(o)
 	n.down.close("backup targets", n.w.backups.Close)
@@ -69,18 +74,48 @@ func (n *Node) backup(ctx context.Context, request backup.Request) (*replica.Bac
 	}
 	note := BackupNote{
 		CreatedAt: time.Now().UTC().Truncate(time.Second), Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID,
-		Version: n.o.Build.Version, SealKey: fingerprint(n.cluster.credentials.seal), Production: n.dir.id.Production,
+		Version: n.o.Build.Version, SealKey: n.firstSealKey(), Production: n.dir.id.Production,
 	}
 	if note.ID = request.ID; request.Files != nil {
 		note.FileStore = request.Files.Folder
 	}
+	return n.w.files.Backup(ctx, request, func(files replica.Patcher) (*replica.Backup, error) {
+		return n.copyStore(ctx, note, files)
+	})
+}
+
+// copyStore returns a copy of the store, whose note names the seal key that is active in the copy.
+func (n *Node) copyStore(ctx context.Context, note BackupNote, files replica.Patcher) (*replica.Backup, error) {
+	before, err := n.storedCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	active := before.SealKeys.Active()
+	if active.Generation != trust.FirstGeneration {
+		note.FirstSealKey = before.SealKeys[0].Fingerprint
+		note.SealKey = active.Fingerprint
+		note.SealKeys = before.SealKeys.WithoutAnnounced()
+	}
+
 	raw, err := json.Marshal(note)
 	if err != nil {
 		return nil, err
 	}
-	return n.w.files.Backup(ctx, request, func(files replica.Patcher) (*replica.Backup, error) {
-		return n.w.replica.Backup(ctx, raw, files)
-	})
+	copied, err := n.w.replica.Backup(ctx, raw, files)
+	if err != nil {
+		return nil, err
+	}
+
+	after, err := n.storedCluster(ctx)
+	if err == nil && after.SealKeys.Active().Generation != active.Generation {
+		err = fault.New(fault.Unavailable, "The seal key was replaced while the backup began; retry.").After(time.Second)
+	}
+	if err != nil {
+		copied.Close()
+		return nil, err
+	}
+	return copied, nil
 }
 
 // checkSealed returns an error if the node has another seal key than its cluster. Its backups would name that one, and no key would open them.
@@ -97,25 +132,40 @@ func (n *Node) checkSealed(ctx context.Context) error {
 			"restart the node.")
 }
 
-// sealsCluster reports whether a seal key is that of the cluster.
-func (n *Node) sealsCluster(ctx context.Context, seal *trust.SealKey) (bool, error) {
-	var record registry.Cluster
-	err := n.w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) (err error) {
-		record, err = registry.GetCluster(s)
-		return err
-	})
+// sealsCluster reports whether a ring has the cluster's active seal key.
+func (n *Node) sealsCluster(ctx context.Context, ring *trust.Keyring) (bool, error) {
+	record, err := n.storedCluster(ctx)
 	if err != nil {
 		return false, err
 	}
-	_, err = seal.Open(cluster.SealedCA, record.CAKey)
+	if len(record.SealKeys) > 0 {
+		return ring.Holds(record.SealKeys.Active().Generation), nil
+	}
+
+	_, err = ring.Open(cluster.SealedCA, record.CAKey) // the record has no fingerprint of the first key yet
 	return err == nil, nil
 }
 
-func fingerprint(seal *trust.SealKey) string {
-	if seal == nil {
+// storedCluster reads the cluster's record from this node's store, which the member cache may lag behind.
+func (n *Node) storedCluster(ctx context.Context) (record registry.Cluster, err error) {
+	err = n.w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) (err error) {
+		record, err = registry.GetCluster(s)
+		return err
+	})
+	return record, err
+}
+
+// firstSealKey returns the fingerprint of the cluster's first seal key, or "" if this node doesn't know it.
+func (n *Node) firstSealKey() string {
+	if keys := n.sealKeys(); len(keys) > 0 {
+		return keys[0].Fingerprint
+	}
+	if n.cluster.credentials.seal == nil {
 		return ""
 	}
-	return seal.Fingerprint()
+
+	key, _ := n.cluster.credentials.seal.Active()
+	return key.Fingerprint()
 }
 
 // backupMetrics exports the state of the backup targets.

@@ -54,7 +54,12 @@ func (n *Node) syncCertificate(ctx context.Context) error {
 // installCertificate uses a certificate and the CAs by which nodes are verified, and saves them. The certificate comes with endorsements, so it is
 // also valid with the CAs that were saved before.
 func (n *Node) installCertificate(cert, bundle []byte) error {
-	keyPEM, err := os.ReadFile(n.dir.Trust(nodeKeyName))
+	return n.installCertificateFor(nodeKeyName, cert, bundle)
+}
+
+// installCertificateFor is installCertificate for the private key in a file of the trust folder.
+func (n *Node) installCertificateFor(keyName string, cert, bundle []byte) error {
+	keyPEM, err := os.ReadFile(n.dir.Trust(keyName))
 	if err != nil {
 		return err
 	}

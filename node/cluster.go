@@ -56,7 +56,7 @@ func (n *Node) openTransport(ctx context.Context) error {
 	}
 	c.transport = cluster.NewTransport(cluster.TransportOptions{
 		Listener: ln, Advertise: boundAs(n.o.ClusterAdvertise, ln.Addr()), Credentials: c.credentials.tls, Admit: n.admit, Server: n.serverOf,
-		Key: n.keyOf, Claims: n.claims(), RetiredCAs: n.retiredCAs, Dial: n.dial(), Logger: n.log.Named("cluster"),
+		HasKey: n.hasKey, Claims: n.claims(), RetiredCAs: n.retiredCAs, Dial: n.dial(), Logger: n.log.Named("cluster"),
 		CheckAddress: n.checkMemberAddress, Lookup: n.lookup(),
 	})
 	n.down.push("cluster listener", func(context.Context) error {
@@ -119,6 +119,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 	members := registry.NewMemberCache(n.w.store, log)
 	c.members.Store(members)
 	n.down.close("member list", members.Close)
+	_ = members.Refresh(ctx, storage.Read{Consistency: storage.Stale}) // for the key ring; the cache logs a failure
 	n.resolveMembers(members)
 
 	c.peerings = registry.NewPeeringCache(n.w.store, n.log.Named("peerings"))
@@ -130,6 +131,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		Dead:   n.timing(5*time.Second, 30*time.Second),
 		Now:    n.w.running.Now,
 	})
+	n.down.close("replacement of the seal key", cluster.StartRekeyTask(c.membership).Close)
 	if err := n.joinGossip(reconciler); err != nil {
 		return err
 	}
@@ -293,6 +295,7 @@ func (n *Node) status() cluster.Status {
 		Unmet:    n.unmetDependencies(),
 		Postgres: n.postgresReport(),
 		Setup:    n.eligibility.judge.Current(),
+		Rekey:    n.rekeyStatus(),
 		Offer:    n.cluster.capabilities.own.Load(),
 	}
 }

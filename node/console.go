@@ -29,7 +29,7 @@ import (
 func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 	sessions := session.Sessions{Store: n.w.store, Commands: n.w.commands.session}
 	o := console.Options{
-		API: s.Handler(), Seal: n.cluster.credentials.seal, ClusterID: n.dir.id.ClusterID, Organization: n.o.Organization, Operators: n.o.Mode != Prod,
+		API: s.Handler(), ClusterID: n.dir.id.ClusterID, Organization: n.o.Organization, Operators: n.o.Mode != Prod,
 		AwaitCurrent: s.AwaitCurrent,
 		ReserveBody:  s.ReserveBody,
 		AdminURL:     n.adminConsoleBase(),
@@ -43,8 +43,9 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 		CellFormats:  n.o.CellFormats,
 		Logger:       n.log.Named("console"),
 	}
-	if n.cluster.credentials.seal == nil { // sessions then count on this node only, until it stops
-		o.Seal = trust.NewSealKey()
+	o.Seal = trust.NewSealKey() // without the cluster's key, sessions count on this node only, until it stops
+	if ring := n.cluster.credentials.seal; ring != nil {
+		o.Seal = ring.ActiveOnly()
 	}
 	onAPI, err := console.New(o)
 	if err != nil {

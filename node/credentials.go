@@ -43,7 +43,7 @@ type credentials struct {
 	tls *trust.Credentials
 	key *ecdsa.PrivateKey
 	// seal opens the cluster's secrets; nil if this node doesn't have the key.
-	seal   *trust.SealKey
+	seal   *trust.Keyring
 	gossip [][]byte // as they were at the start
 	// founding is the record of a new cluster until the store holds it; nil afterwards.
 	founding *foundingRecord
@@ -84,9 +84,16 @@ func (n *Node) loadCredentials() (*credentials, error) {
 
 // readCredentials reads the files of the trust folder.
 func (n *Node) readCredentials(c *credentials) (err error) {
-	if c.seal, err = n.sealKey(); err != nil {
+	key, err := n.sealKey()
+	if err != nil {
 		return err
 	}
+	c.seal = n.keyring(key)
+
+	if err := n.finishKeyChange(); err != nil {
+		return fmt.Errorf("trust: %w", err)
+	}
+
 	files := make(map[string][]byte)
 	for _, name := range []string{nodeKeyName, nodeCertName, caName, gossipName} {
 		if files[name], err = os.ReadFile(n.dir.Trust(name)); err != nil {
@@ -131,8 +138,11 @@ func (d *dataDir) readTrust(name string, v any) error {
 
 // nodeKey reads the node's private key, or creates it. It is saved before it is used, so that a repeated request to join
 // comes from the same identity.
-func (n *Node) nodeKey() (*ecdsa.PrivateKey, error) {
-	raw, err := os.ReadFile(n.dir.Trust(nodeKeyName))
+func (n *Node) nodeKey() (*ecdsa.PrivateKey, error) { return n.privateKey(nodeKeyName) }
+
+// privateKey reads the key in a file of the trust folder, or creates that file.
+func (n *Node) privateKey(name string) (*ecdsa.PrivateKey, error) {
+	raw, err := os.ReadFile(n.dir.Trust(name))
 	if err == nil {
 		return parseKey(raw)
 	}
@@ -143,7 +153,7 @@ func (n *Node) nodeKey() (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, WriteFile(n.dir.Trust(nodeKeyName), raw, 0o600)
+	return key, WriteFile(n.dir.Trust(name), raw, 0o600)
 }
 
 func parseKey(keyPEM []byte) (*ecdsa.PrivateKey, error) {
@@ -198,7 +208,7 @@ func (n *Node) createCluster() error {
 	if record.GossipKeys[0], err = seal.Seal(cluster.SealedGossip, gossipKey); err != nil {
 		return err
 	}
-	if record.JoinSecret, err = n.sealedJoinSecret(seal); err != nil {
+	if record.JoinSecret, err = n.sealedJoinSecret(trust.FixedKeyring(*seal, nil)); err != nil {
 		return err
 	}
 	raw, err := json.Marshal(record)
@@ -212,7 +222,7 @@ func (n *Node) createCluster() error {
 }
 
 // sealedJoinSecret returns the join secret of the settings as a cluster stores it, or nil if there is none.
-func (n *Node) sealedJoinSecret(seal *trust.SealKey) (*registry.JoinSecret, error) {
+func (n *Node) sealedJoinSecret(seal *trust.Keyring) (*registry.JoinSecret, error) {
 	if n.o.JoinSecretFile == "" {
 		return nil, nil
 	}

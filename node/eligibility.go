@@ -109,6 +109,7 @@ func (n *Node) setup(ctx context.Context) (s eligibility.Setup, err error) {
 	if n.hasBuiltin() {
 		s.Local = append(s.Local, builtin.Name)
 	}
+	n.w.backends.RetrySealed()
 	s.Usable, s.Unusable = n.w.backends.CheckCredentials()
 	s.Usable = append(s.Usable, s.Local...)
 	if n.o.OpenAIBaseURL != "" {
@@ -202,11 +203,11 @@ func (n *Node) backendGaps(ctx context.Context) []eligibility.Gap {
 
 // guardedSeal is a seal key that refuses to encrypt what the other members couldn't decrypt.
 type guardedSeal struct {
-	*trust.SealKey
+	*trust.Keyring
 	judge *eligibility.Judge
 }
 
-func (n *Node) guardSeal(key *trust.SealKey) guardedSeal {
+func (n *Node) guardSeal(key *trust.Keyring) guardedSeal {
 	return guardedSeal{key, &n.eligibility.judge}
 }
 
@@ -215,5 +216,5 @@ func (g guardedSeal) Seal(purpose string, plain []byte) ([]byte, error) {
 	if err := g.judge.Current().CheckSeal(); err != nil {
 		return nil, err
 	}
-	return g.SealKey.Seal(purpose, plain)
+	return g.Keyring.Seal(purpose, plain)
 }

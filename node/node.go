@@ -230,7 +230,7 @@ func (n *Node) ReloadFailed(err error) {
 	n.log.Error("failed to reload settings; keeping the current settings", zap.Error(err))
 }
 
-// Reload applies the settings of o that may change at run time: the log level and the API certificate files. It logs
+// Reload applies the settings of o that may change at run time: the log level, the API certificate files and the seal key. It logs
 // other settings that differ, since they need a restart.
 func (n *Node) Reload(o Options) error {
 	o = o.withDefaults()
@@ -255,7 +255,7 @@ func (n *Node) Reload(o Options) error {
 			return err
 		}
 	}
-	n.checkSealKey()
+	n.reloadSealKey()
 	n.log.Info("reloaded", zap.String("log_level", o.LogLevel))
 	return nil
 }

@@ -193,11 +193,11 @@ func RestoreWithFiles(ctx context.Context, o Options, backup io.Reader, files Ba
 	if err != nil {
 		return nil, err
 	}
-	seal, err := n.restoringKey()
+	key, err := n.restoringKey()
 	if err != nil {
 		return nil, err
 	}
-	note, backup, err := readNote(backup, seal)
+	note, seal, backup, err := readNote(backup, *key)
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func RestoreWithFiles(ctx context.Context, o Options, backup io.Reader, files Ba
 
 // restore creates everything that the node needs in its directory, and describes the result in r.
 func (n *Node) restore(
-	ctx context.Context, seal *trust.SealKey, backup io.Reader, files *bucket.Restorer, r *Restored,
+	ctx context.Context, seal *trust.Keyring, backup io.Reader, files *bucket.Restorer, r *Restored,
 ) (err error) {
 	ro := replica.Options{Dir: n.dir.Store(), ServerID: n.dir.id.ServerID, ClusterID: n.dir.id.ClusterID, Registry: define().registry}
 	if r.Index, err = n.restoreStore(ctx, ro, n.dir.id.StackID, backup, files); err != nil {
@@ -285,7 +285,7 @@ func peek(o replica.Options, look func(storage.Snapshot) error) error {
 }
 
 // reissueCredentials creates the node's credentials, signed by the CA of the restored cluster.
-func (n *Node) reissueCredentials(record registry.Cluster, seal *trust.SealKey) error {
+func (n *Node) reissueCredentials(record registry.Cluster, seal *trust.Keyring) error {
 	if err := durable.MkdirAll(n.dir.Trust(""), 0o700); err != nil {
 		return err
 	}
@@ -302,7 +302,8 @@ func (n *Node) reissueCredentials(record registry.Cluster, seal *trust.SealKey) 
 		return err
 	}
 	if n.o.Mode != Prod { // so that the node can start without being given the key; in prod it is given at each start
-		if err := n.writeKeys(sealName, seal[:]); err != nil {
+		active, _ := seal.Active()
+		if err := n.writeKeys(sealName, active[:]); err != nil {
 			return err
 		}
 	}
@@ -310,7 +311,7 @@ func (n *Node) reissueCredentials(record registry.Cluster, seal *trust.SealKey) 
 }
 
 // openAuthority returns the CA of a cluster's record.
-func openAuthority(record registry.Cluster, seal *trust.SealKey) (*trust.Authority, error) {
+func openAuthority(record registry.Cluster, seal *trust.Keyring) (*trust.Authority, error) {
 	key, err := seal.Open(cluster.SealedCA, record.CAKey)
 	if err != nil {
 		return nil, err

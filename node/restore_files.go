@@ -28,7 +28,7 @@ type BackupFiles struct {
 }
 
 // options returns those for reading the backup that has this note.
-func (f BackupFiles) options(note *BackupNote, seal *trust.SealKey) (bucket.RestoreOptions, error) {
+func (f BackupFiles) options(note *BackupNote, seal *trust.Keyring) (bucket.RestoreOptions, error) {
 	o := bucket.RestoreOptions{Seal: seal, Progress: f.Progress}
 	if note == nil || note.FileStore == "" {
 		return o, nil
@@ -40,7 +40,7 @@ func (f BackupFiles) options(note *BackupNote, seal *trust.SealKey) (bucket.Rest
 }
 
 // newRestorer returns what restores the files for the node's new cluster.
-func (n *Node) newRestorer(ctx context.Context, f BackupFiles, note *BackupNote, seal *trust.SealKey) (*bucket.Restorer, error) {
+func (n *Node) newRestorer(ctx context.Context, f BackupFiles, note *BackupNote, seal *trust.Keyring) (*bucket.Restorer, error) {
 	o, err := f.options(note, seal)
 	if err == nil && (f.Bucket != nil || f.AllowIncomplete) {
 		err = n.loadOutbound()

@@ -100,25 +100,32 @@ func (n *Node) auditSecrets(ctx context.Context) {
 	}
 }
 
-// checkSealKey reads the seal key again, and warns if the node would start with another one: secrets in the store open with the cluster's own alone.
-func (n *Node) checkSealKey() {
-	if n.o.SealKeyFile == "" && n.o.SealKeyCommand == "" {
+// reloadSealKey reads the seal key again, and gives it to the key ring. It warns if the node couldn't
+// decrypt the cluster's secrets after a restart.
+func (n *Node) reloadSealKey() {
+	ring := n.cluster.credentials.seal
+	if ring == nil {
 		return
 	}
-	seal, err := n.sealKey()
-	if err != nil {
+
+	key, err := n.sealKey()
+	if err != nil || key == nil {
 		n.log.Warn("failed to reload seal key; keeping the current key", zap.Error(err))
 		return
 	}
-	now := n.cluster.credentials.seal
-	if now == nil || *seal == *now {
-		return
-	}
-	if ours, err := n.sealsCluster(context.Background(), seal); err == nil && ours {
+
+	ring.Add(*key)
+	n.cluster.wakeMembership()
+	n.eligibility.changed()
+
+	ours, _ := n.sealsCluster(context.Background(), n.keyring(key))
+	loaded, _ := n.sealsCluster(context.Background(), ring)
+	switch {
+	case !ours:
+		n.log.Warn("failed to reload seal key: the configured key does not belong to this cluster")
+	case !loaded:
 		n.log.Warn("seal key file now holds the cluster's key; restart the node to load it")
-		return
 	}
-	n.log.Warn("failed to reload seal key: the configured key does not belong to this cluster")
 }
 
 // keyCommands reads the commands that print short-lived keys for model backends.

@@ -84,7 +84,7 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 		w.objects, w.transport = s.Bucket, s.Transport
 		w.database = s.Database
 		w.bootClock = func() time.Duration { return time.Since(booted) }
-		c.credentials, c.gossiping = &credentials{tls: s.Credentials, seal: s.Seal}, s.Gossip
+		c.credentials, c.gossiping = &credentials{tls: s.Credentials, seal: n.keyring(s.Seal)}, s.Gossip
 		c.membership = new(cluster.Membership) // the test makes no calls about the cluster
 		c.members.Store(registry.NewMemberCache(w.store, n.log))
 		n.down.close("member list", c.members.Load().Close)
@@ -205,8 +205,8 @@ func (s *Simulated) MeasureRoutes() {
 	s.n.w.metrics.Registry.MustRegister(metric.Read(s.n.routeMetrics))
 }
 
-// Files returns the node's files, and its seal key.
-func (s *Simulated) Files() (*file.Service, *trust.SealKey) {
+// Files returns the node's files, and its seal keys.
+func (s *Simulated) Files() (*file.Service, *trust.Keyring) {
 	return s.n.w.files, s.n.cluster.credentials.seal
 }
 

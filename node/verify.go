@@ -51,11 +51,11 @@ func VerifyWithFiles(ctx context.Context, o Options, from io.Reader, files Backu
 	if err != nil {
 		return nil, err
 	}
-	seal, err := n.restoringKey()
+	key, err := n.restoringKey()
 	if err != nil {
 		return nil, err
 	}
-	note, from, err := readNote(from, seal)
+	note, seal, from, err := readNote(from, *key)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func VerifyWithFiles(ctx context.Context, o Options, from io.Reader, files Backu
 }
 
 // read checks a restored store.
-func (r *BackupReport) read(s storage.Snapshot, seal *trust.SealKey) error {
+func (r *BackupReport) read(s storage.Snapshot, seal *trust.Keyring) error {
 	record, err := registry.GetCluster(s)
 	if err != nil {
 		return err
@@ -151,22 +151,26 @@ func (n *Node) restoringKey() (*trust.SealKey, error) {
 	return n.sealKey()
 }
 
-// readNote returns the note of a backup, unless it has none, and a reader of the whole backup. It refuses the seal key of another cluster before
-// anything else is read.
-func readNote(backup io.Reader, seal *trust.SealKey) (*BackupNote, io.Reader, error) {
+// readNote returns the note of a backup, unless it has none, the keys that decrypt its secrets, and a
+// reader of the whole backup. It refuses a wrong seal key before anything else is read.
+func readNote(backup io.Reader, key trust.SealKey) (*BackupNote, *trust.Keyring, io.Reader, error) {
 	raw, backup, err := replica.ReadAbout(backup)
 	if err != nil || raw == nil {
-		return nil, backup, err
+		return nil, trust.FixedKeyring(key, nil), backup, err
 	}
+
 	note := new(BackupNote)
 	if err := json.Unmarshal(raw, note); err != nil {
-		return nil, nil, fmt.Errorf("%w: invalid metadata: %w", ErrBackup, err)
+		return nil, nil, nil, fmt.Errorf("%w: invalid metadata: %w", ErrBackup, err)
 	}
-	if given := seal.Fingerprint(); note.SealKey != "" && note.SealKey != given {
-		return nil, nil, fault.New(fault.Forbidden,
+	if given := key.Fingerprint(); note.SealKey != "" && note.SealKey != given {
+		return nil, nil, nil, fault.New(fault.Forbidden,
 			"The seal key with fingerprint %s does not match the backup of organisation %s from %s. Use the seal key with "+
 				"fingerprint %.64s.",
 			given, note.Organization, note.CreatedAt.Format("2006-01-02 15:04:05Z07:00"), note.SealKey)
 	}
-	return note, backup, nil
+
+	ring := trust.FixedKeyring(key, note.SealKeys)
+	note.SealKeys = nil // a report has no use for the encrypted keys
+	return note, ring, backup, nil
 }

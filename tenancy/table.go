@@ -109,6 +109,17 @@ func (t *Table[T]) Decode(key string, raw []byte) (*T, error) {
 	})
 }
 
+// Each calls visit for the records of a tenant, or of the cluster, by id. The records are shared and must
+// not be modified. A record that can't be read is skipped, because nothing can use that record.
+func (t *Table[T]) Each(r storage.Reader, tenantID string, visit func(*T)) error {
+	return r.Scan(storage.Prefix(t.Key(tenantID, "")), func(key string, raw []byte) bool {
+		if v, err := t.Decode(strings.Clone(key), raw); err == nil {
+			visit(v)
+		}
+		return true
+	})
+}
+
 // Put stores v in the caller's tenant, with its dates, and reports whether it is new. details belong to the audit record.
 func (t *Table[T]) Put(tx storage.Tx, by By, v *T, details map[string]any) (created bool, err error) {
 	if t.Prefix == "" {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
@@ -68,7 +69,8 @@ func evalKey(tx storage.Tx, keyed Blob) (*Blob, error) {
 // seal encrypts the piece with the number n for its object's name, so that none can replace another.
 func (b *Blob) seal(seal backup.Sealer, n int, piece []byte) ([]byte, error) {
 	if b.Key == nil {
-		return seal.Seal(objectPurpose(b.object(n)), piece)
+		// Backups from before and after a replacement of the seal key share the copies of such a file.
+		return credential.First(seal).Seal(objectPurpose(b.object(n)), piece)
 	}
 	aead, err := b.aead(seal)
 	if err != nil {

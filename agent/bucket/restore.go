@@ -61,7 +61,7 @@ func NewRestorer(ctx context.Context, o RestoreOptions) (r *Restorer, err error)
 	r = &Restorer{o: o}
 	r.service = &Service{o: Options{ClusterID: o.ClusterID, Seal: o.Seal, Outbound: o.Outbound, Objects: o.Objects}}
 	if o.Into != nil {
-		if r.settings, err = r.service.prepare(ctx, *o.Into); err == nil {
+		if r.settings, err = r.service.prepare(ctx, *o.Into, nil); err == nil {
 			r.into, err = r.service.connect(ctx, r.settings)
 		}
 	}

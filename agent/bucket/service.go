@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/zaplog"
@@ -285,8 +286,10 @@ func (c *client) readPiece(ctx context.Context, b *Blob, n int) ([]byte, error) 
 	return b.open(c.seal, n, sealed)
 }
 
+// write stores an object that belongs to no file, such as a heartbeat. A copy of the cluster that has only a
+// former seal key must be able to read the object, or that copy would take the bucket for its own.
 func (c *client) write(ctx context.Context, name string, piece []byte) error {
-	sealed, err := c.seal.Seal(objectPurpose(name), piece)
+	sealed, err := credential.First(c.seal).Seal(objectPurpose(name), piece)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp/oauth"
 	"github.com/nexixai/agentos/internal/signin"
@@ -219,20 +220,20 @@ func (s *server) seal(what string, plain []byte) (string, error) {
 	return base64.RawURLEncoding.EncodeToString(sealed), err
 }
 
-func (s *server) open(what, text string) ([]byte, error) {
+func (s *server) open(seal credential.Seal, what, text string) ([]byte, error) {
 	sealed, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || text == "" {
 		return nil, err
 	}
-	return s.o.Seal.Open(s.purpose(what), sealed)
+	return seal.Open(s.purpose(what), sealed)
 }
 
 // credentials returns the configured client with its secrets unsealed.
 func (s *server) credentials() (oauth.Credentials, error) {
-	secret, err := s.open("client", s.OAuth.ClientSecret)
+	secret, err := s.open(s.o.Seal, "client", s.OAuth.ClientSecret)
 	if err != nil {
 		return oauth.Credentials{}, err
 	}
-	key, err := s.open("client", s.OAuth.PrivateKey)
+	key, err := s.open(s.o.Seal, "client", s.OAuth.PrivateKey)
 	return oauth.Credentials{ID: s.OAuth.ClientID, Secret: string(secret), PrivateKey: string(key)}, err
 }

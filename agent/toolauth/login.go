@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/mcp/oauth"
@@ -119,7 +120,7 @@ func (s *Service) CompleteLogin(ctx context.Context, by tenancy.Actor, toolID st
 		return 0, err
 	}
 	var a attempt
-	plain, err := server.open(server.owned("login"), back.Attempt)
+	plain, err := server.open(credential.ActiveOnly(s.o.Seal), server.owned("login"), back.Attempt)
 	if err != nil || json.Unmarshal(plain, &a) != nil || a.Principal != by.Auth.Principal.ID || reached(a.Expiry) {
 		return 0, fault.Invalid("login.attempt",
 			"The tool's OAuth login is invalid or has expired. Start a new login, and complete it as the same user within %v.",

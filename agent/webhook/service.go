@@ -19,7 +19,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Sealer encrypts secrets for the store. A trust.SealKey is one.
+// Sealer encrypts secrets for the store. A trust.Keyring is one.
 type Sealer interface {
 	Seal(purpose string, plain []byte) ([]byte, error)
 	Open(purpose string, sealed []byte) ([]byte, error)

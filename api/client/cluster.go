@@ -28,6 +28,8 @@ type Cluster struct {
 	// RunStorage is nil if the node doesn't know it.
 	RunStorage *RunStorage `json:"run_storage"`
 	CA         *ClusterCA  `json:"ca"`
+	// SealKey is nil if the node doesn't know the cluster's key.
+	SealKey *ClusterSealKey `json:"seal_key,omitempty"`
 	// Drill is nil unless the cluster is one.
 	Drill *Drill `json:"drill,omitempty"`
 	// PostgresCopy is nil without a database.

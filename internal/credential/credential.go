@@ -103,6 +103,7 @@ func (r Record[T, P]) Renew(
 // replace stores v in place of old. It returns the stored value, or nil if another write was first.
 // It outlasts ctx and an election, or a lease or the only valid refresh token would be lost.
 func (r Record[T, P]) replace(ctx context.Context, old []byte, v T) ([]byte, error) {
+	r.Seal = Carrying(r.Seal, old) // a renewal may keep the refresh token
 	sealed, err := r.Encode(v)
 	if err != nil {
 		return nil, err

@@ -40,6 +40,10 @@ const GrantDefinitions Feature = 22
 // MemoryBatches covers the command that puts and deletes many values of memory at once.
 const MemoryBatches Feature = 22
 
+// Rekey covers the list of seal keys, values that a later key than the first has encrypted, and the
+// next private keys of members.
+const Rekey Feature = 22
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

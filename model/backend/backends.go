@@ -24,7 +24,7 @@ import (
 	"github.com/nexixai/agentos/storage/cache"
 )
 
-// Sealer encrypts keys for the store. A trust.SealKey is one.
+// Sealer encrypts keys for the store. A trust.Keyring is one.
 type Sealer interface {
 	Seal(purpose string, plain []byte) ([]byte, error)
 	Open(purpose string, sealed []byte) ([]byte, error)
@@ -82,8 +82,9 @@ type Backends struct {
 	// commandKeys are the cached keys of Options.KeyCommands. Backends with the same command share one.
 	commandKeys map[string]*transport.ExpiringKey
 
-	mu   sync.Mutex
-	open map[string]*opened
+	mu     sync.Mutex
+	open   map[string]*opened
+	stored cache.Records // from which open was made
 }
 
 // opened is a backend in use.
@@ -92,6 +93,8 @@ type opened struct {
 	raw []byte // nil for one of Options.Own
 	model.ConnectedBackend
 	close func()
+	// isLocked says that the node couldn't decrypt the credentials when it opened the backend.
+	isLocked bool
 }
 
 // New returns the backends in o.Store, which need not be started yet. They must be closed.
@@ -134,11 +137,12 @@ func (b *Backends) Connected() *model.Connected { return b.current.Load() }
 
 // start makes a backend usable. raw is its record as stored.
 func (b *Backends) start(r Record, raw []byte) (*opened, error) {
+	isLocked := !b.canUnseal(&r)
 	p, err := b.provider(&r)
 	if err != nil {
 		return nil, fault.Invalid("backend.url", "The backend %q can't be used: %s.", r.Name, err)
 	}
-	o := &opened{Record: r, raw: bytes.Clone(raw), close: func() {}}
+	o := &opened{Record: r, raw: bytes.Clone(raw), close: func() {}, isLocked: isLocked}
 	o.ConnectedBackend = model.ConnectedBackend{
 		Provider: b.o.Wrap(p), Complete: b.completer(&r), Tenants: r.Tenants, Exclusive: r.Exclusive, Hosting: r.hosting(),
 	}
@@ -162,9 +166,31 @@ func (b *Backends) completer(r *Record) func([]model.Info) []model.Info {
 func (b *Backends) use(stored cache.Records) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
+	b.stored = stored
+	b.reopen()
+}
+
+// RetrySealed opens the backends again whose credentials the node can only now decrypt. A new member may
+// receive a backend before the list of seal keys that its own key belongs to.
+func (b *Backends) RetrySealed() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if slices.ContainsFunc(slices.Collect(maps.Values(b.open)), b.canUnlock) {
+		b.reopen()
+	}
+}
+
+func (b *Backends) canUnlock(o *opened) bool { return o.isLocked && b.canUnseal(&o.Record) }
+
+// reopen puts b.stored in force. The caller holds b.mu.
+func (b *Backends) reopen() {
+	stored := b.stored
 	var closed []*opened
 	for name, o := range b.open {
-		if o.raw != nil && !bytes.Equal(o.raw, stored[backendKeys+name]) {
+		hasChanged := o.raw != nil && !bytes.Equal(o.raw, stored[backendKeys+name])
+		if hasChanged || b.canUnlock(o) {
 			o.close()
 			delete(b.open, name)
 			closed = append(closed, o)

@@ -60,6 +60,18 @@ func (b *Backends) CheckCredentials() (usable, unusable []string) {
 	return usable, unusable
 }
 
+// canUnseal reports whether this node can decrypt the sealed values of a record.
+func (b *Backends) canUnseal(r *Record) bool {
+	if r.Key != nil {
+		if _, err := b.unseal(sealed(r.Name), r.Key); err != nil {
+			return false
+		}
+	}
+
+	_, err := b.openHeaders(r)
+	return err == nil
+}
+
 func (b *Backends) hasCredentials(r *Record) bool {
 	if _, err := b.key(r); err != nil {
 		return false

@@ -239,7 +239,7 @@ func (m *Membership) readmit(c *registry.Cluster, row registry.Member, leaf *x50
 		return nil, fault.New(fault.Forbidden,
 			"Cannot renew the certificate of node %s: the node was removed from the cluster.", row.StackID)
 	}
-	if row.PublicKey == "" || row.PublicKey != key {
+	if !row.HasKey(key) {
 		return nil, fault.New(fault.Forbidden,
 			"Cannot renew the certificate of node %s: its public key is not registered with the cluster.", row.StackID)
 	}

@@ -41,6 +41,8 @@ type Description struct {
 	ReportedLeader string `json:"reported_leader,omitempty"`
 	// CA is nil while this node doesn't have the cluster's record.
 	CA *CADescription `json:"ca,omitempty"`
+	// SealKey is nil if this node doesn't know the cluster's key.
+	SealKey *SealKeyDescription `json:"seal_key,omitempty"`
 	// Drill is nil unless the cluster is one.
 	Drill *drill.State `json:"drill,omitempty"`
 	// PostgresCopy is nil without a database.
@@ -116,6 +118,7 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	found.apply(d)
 	d.addWarnings(voters, own.Diverged, states)
 	d.Warnings = append(d.Warnings, m.clockWarnings(states)...)
+	d.Warnings = append(d.Warnings, d.SealKey.warnings()...)
 	d.Warnings = append(d.Warnings, eligibility.Warnings(m.setups(states))...)
 
 	if m.o.Warnings != nil {
@@ -150,6 +153,8 @@ func (m *Membership) describeCluster(own *Status, answers states) *Description {
 		Warnings:     []string{},
 		CA:           m.describeCA(&cluster, answers),
 	}
+
+	d.SealKey = m.describeSealKey(&cluster, d.CanSign, answers)
 
 	if m.o.Drill != nil {
 		d.Drill = &drill.State{Allow: m.o.Drill.Allow}

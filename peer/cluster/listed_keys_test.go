@@ -39,7 +39,7 @@ func TestTransport_ListedKeys(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := openWith(t, cluster.TransportOptions{
-				Credentials: acme.Node("stk_a"), Key: func(stackID string) string { return c.keys[stackID] },
+				Credentials: acme.Node("stk_a"), HasKey: func(stackID, hash string) bool { return c.keys[stackID] == hash },
 			})
 			echo(t, a, cluster.Raft)
 			for _, way := range [][2]*cluster.Transport{{a, b}, {b, a}} {

@@ -27,7 +27,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/drill"
 )
 
-// Purposes for which a cluster's secrets are encrypted; see trust.SealKey.
+// Purposes for which a cluster's secrets are encrypted; see trust.Keyring.
 const (
 	SealedCA     = "the CA's key"
 	SealedGossip = "a gossip key"
@@ -46,7 +46,7 @@ type MembershipOptions struct {
 	// Clock gets the times of the other members. Optional.
 	Clock *clock.Guard
 	// Seal decrypts the cluster's secrets; nil means that this node can't sign certificates.
-	Seal *trust.SealKey
+	Seal *trust.Keyring
 	// ShareSeal reports whether a joining node gets the seal key, given a state of the store that
 	// includes its admission. Nil means never.
 	ShareSeal func(storage.Reader) bool
@@ -143,7 +143,8 @@ func (m *Membership) admit(ctx context.Context, pub *ecdsa.PublicKey, r *JoinReq
 	a := &JoinResponse{Certificate: string(cert), CABundle: string(c.Bundle()), ClusterID: c.ID, Organization: c.Organization, TrustDomain: c.TrustDomain, GossipKeys: m.o.Gossip().Keys(), Servers: []string{}, GossipSeeds: []string{}}
 	err = m.o.Store.View(ctx, storage.Read{MinIndex: index}, func(s storage.Snapshot) (err error) {
 		if m.o.Seal != nil && m.o.ShareSeal != nil && m.o.ShareSeal(s) {
-			a.SealKey = m.o.Seal[:]
+			key, _ := m.o.Seal.Active()
+			a.SealKey = key[:]
 		}
 
 		if a.Drill, err = drill.Get(s); err != nil {
@@ -367,6 +368,8 @@ func (m *Membership) Announce(ctx context.Context) error {
 // sayTheSame reports whether a member's own data equals its row, ignoring the fields that the member doesn't determine itself.
 func sayTheSame(self, row registry.Member) bool {
 	self.State, self.JoinedAt, self.UpdatedAt, self.UpgradedAt, self.PublicKey = row.State, row.JoinedAt, row.UpdatedAt, row.UpgradedAt, row.PublicKey
+	self.NextPublicKey = row.NextPublicKey
+	self.NextGeneration = row.NextGeneration
 	return self == row
 }
 

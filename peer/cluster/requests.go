@@ -150,6 +150,8 @@ type Status struct {
 	Unmet map[string]string `json:"unmet"`
 	// Setup is the member's configuration; nil while it starts.
 	Setup *eligibility.Setup `json:"setup,omitempty"`
+	// Rekey says how far the member has prepared for a new seal key.
+	Rekey RekeyStatus `json:"rekey,omitzero"`
 	// Followers are the members that keep up with this one as the leader, by stack id, each with the
 	// problem that it last reported or "".
 	Followers map[string]string `json:"followers,omitempty"`

@@ -28,7 +28,7 @@ func NameKeys(keys [][]byte) string {
 }
 
 // OpenGossipKeys decrypts the gossip pool's keys in the cluster's record.
-func OpenGossipKeys(seal *trust.SealKey, c registry.Cluster) ([][]byte, error) {
+func OpenGossipKeys(seal *trust.Keyring, c registry.Cluster) ([][]byte, error) {
 	var keys [][]byte
 	for _, sealed := range c.GossipKeys {
 		key, err := seal.Open(SealedGossip, sealed)

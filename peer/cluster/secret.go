@@ -18,7 +18,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// SealedJoin is the purpose for which the keys of join secrets are encrypted; see trust.SealKey.
+// SealedJoin is the purpose for which the keys of join secrets are encrypted; see trust.Keyring.
 const SealedJoin = "a join secret"
 
 // SecretProof proves that a caller of the join protocol knows a join secret, without containing it.
@@ -180,7 +180,7 @@ func (m *Membership) CreateSecret(ctx context.Context, by tenancy.Actor, nodes [
 }
 
 // SealSecret returns the record of a join secret. seal encrypts its key; nil is an error.
-func SealSecret(seal *trust.SealKey, s trust.JoinSecret, by tenancy.By) (registry.JoinSecret, error) {
+func SealSecret(seal *trust.Keyring, s trust.JoinSecret, by tenancy.By) (registry.JoinSecret, error) {
 	if seal == nil {
 		return registry.JoinSecret{}, fault.New(fault.Unavailable,
 			"Cannot encrypt the join secret: this node has no seal key. Use another node, or restart this node with --seal-key-file.").With("service", "ca")

@@ -75,6 +75,7 @@ type pendingSetup struct {
 	tokenID, stackID, host string
 	key                    trust.JoinKey
 	expiresAt              time.Time
+	generation             int // of the seal key in the files
 
 	mu       sync.Mutex // held during a delivery
 	files    []byte     // nil once the token has ended
@@ -217,10 +218,14 @@ func (m *Membership) CreateSetup(ctx context.Context, correlationID string, r Se
 	if err := m.o.Status().Setup.CheckSeal(); err != nil {
 		return nil, err
 	}
+	if err := m.checkNoRekey(); err != nil {
+		return nil, err
+	}
 
 	p := &pendingSetup{
 		tokenID: r.TokenID, stackID: r.StackID, host: r.Host, key: r.Key, files: r.Files,
-		expiresAt: trust.Expiry(time.Now(), time.Duration(r.TTLSeconds)*time.Second),
+		expiresAt:  trust.Expiry(time.Now(), time.Duration(r.TTLSeconds)*time.Second),
+		generation: m.o.Members.Cluster().SealKeys.Latest(),
 	}
 	by := tenancy.By{Principal: "operator/" + m.o.Self().StackID, CorrelationID: correlationID}
 	details := map[string]any{"host": p.host, "stack_id": p.stackID, "expires_at": p.expiresAt, "files": r.FileNames}
@@ -269,6 +274,11 @@ func (m *Membership) Setup(ctx context.Context, source, correlationID string, bo
 func (m *Membership) deliver(ctx context.Context, p *pendingSetup, source, correlationID string, response *SetupResponse) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
+	if p.valid() && p.generation != m.o.Members.Cluster().SealKeys.Latest() {
+		p.files = nil
+		p.ended = "was ended by 'agentos cluster rekey'"
+	}
 
 	if !p.valid() {
 		advice := "Each machine needs its own token; create one with 'agentos cluster add'."

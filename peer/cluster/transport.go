@@ -60,9 +60,9 @@ type TransportOptions struct {
 	// Admit decides about a node whose certificate has been verified, according to the member list: removed members are refused.
 	// nil admits all.
 	Admit trust.Admit
-	// Key returns the KeyHash of a member according to the member list, or "" if it has none. A node
-	// with that key is authenticated by it, whatever the dates and the CA of its certificate. Optional.
-	Key func(stackID string) string
+	// HasKey reports whether the member list has a KeyHash for a member. A node with that key is
+	// authenticated by it, whatever the dates and the CA of its certificate. Optional.
+	HasKey func(stackID, keyHash string) bool
 	// Server returns the server id of a member according to the member list, or "" if it isn't
 	// listed there. If it is nil, no member is known.
 	Server func(stackID string) string
@@ -253,11 +253,11 @@ func (t *Transport) acceptListedKeys(conf *tls.Config, admit trust.Admit) *tls.C
 func (t *Transport) listedKey(leaf *x509.Certificate) (trust.ID, bool) {
 	who, err := trust.IDOf(leaf)
 	pub, ok := leaf.PublicKey.(*ecdsa.PublicKey)
-	if err != nil || !ok || t.o.Key == nil || who.Role != trust.Node || who.TrustDomain != t.o.Credentials.ID().TrustDomain {
+	if err != nil || !ok || t.o.HasKey == nil || who.Role != trust.Node || who.TrustDomain != t.o.Credentials.ID().TrustDomain {
 		return who, false
 	}
 	key, err := KeyHash(pub)
-	return who, err == nil && key == t.o.Key(who.Name)
+	return who, err == nil && t.o.HasKey(who.Name, key)
 }
 
 // Stream transports the store's log between the members of a cluster. It implements the stream layer of the store's engine, which

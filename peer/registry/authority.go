@@ -22,6 +22,8 @@ type FormerCA struct {
 	ReplacedAt  time.Time `json:"replaced_at"`
 	// RetiredAt is since when its certificates are refused; the zero time means that they are still accepted.
 	RetiredAt time.Time `json:"retired_at,omitzero"`
+	// KeyGeneration is the generation of the seal key that has encrypted the CA's key; 0 means the first.
+	KeyGeneration int `json:"key_generation,omitempty"`
 }
 
 // Bundle returns the CA certificates by which the organisation's nodes are verified, in PEM, the one that signs first.
@@ -83,6 +85,16 @@ func (c *Cluster) ReplacingCA() (since time.Time, ok bool) {
 	return c.FormerCAs[0].ReplacedAt, true
 }
 
+// HasExposedCA reports whether a former seal key decrypts the key of a CA that is still trusted.
+func (c *Cluster) HasExposedCA() bool {
+	if c.SealKeys.IsFormer(c.CAKey) {
+		return true
+	}
+
+	_, isReplacing := c.ReplacingCA()
+	return isReplacing && max(c.FormerCAs[0].KeyGeneration, trust.FirstGeneration) < c.SealKeys.Active().Generation
+}
+
 // NewCA replaces the organisation's CA.
 type NewCA struct {
 	ID string `json:"id"`
@@ -119,11 +131,16 @@ func (n *NewCA) apply(tx storage.Tx) error {
 	if !bytes.Equal(c.CA, n.Instead) {
 		return fault.New(fault.Conflict, "Cannot replace the CA: a concurrent request has already replaced it.")
 	}
+	if err := c.refuseFormerKey(n.Key); err != nil {
+		return err
+	}
 	next, err := trust.ParseCertificate(n.CA)
 	if err != nil {
 		return err
 	}
-	c.FormerCAs = slices.Insert(c.FormerCAs, 0, FormerCA{Certificate: c.CA, Endorsement: n.Endorsement, ReplacedAt: tx.Now()})
+
+	replaced := FormerCA{Certificate: c.CA, Endorsement: n.Endorsement, ReplacedAt: tx.Now(), KeyGeneration: trust.GenerationOf(c.CAKey)}
+	c.FormerCAs = slices.Insert(c.FormerCAs, 0, replaced)
 	c.FormerCAs = c.FormerCAs[:min(len(c.FormerCAs), maxFormerCAs)]
 	c.CA, c.CAKey = n.CA, n.Key
 	return putAudited(tx, clusterKey, c, n.By, "cluster.ca.replace", "cluster/"+c.ID, map[string]any{"fingerprint": trust.Fingerprint(next), "former": former})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -33,6 +34,8 @@ type Cluster struct {
 	FormerCAs []FormerCA `json:"former_cas,omitempty"`
 	// GossipKeys are the keys of the gossip pool, encrypted in the same way. The first one is used for encryption.
 	GossipKeys [][]byte `json:"gossip_keys_sealed"`
+	// SealKeys is empty until the seal key is replaced for the first time.
+	SealKeys trust.KeyList `json:"seal_keys,omitempty"`
 }
 
 // AuditedAction is an action on the cluster that leaves no trace other than its audit record.
@@ -99,11 +102,19 @@ func (m migrations) resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 		return Cluster{}, err
 	}
 	self.State, self.JoinedAt, self.UpdatedAt, self.UpgradedAt = Active, tx.Now(), tx.Now(), tx.Now()
+	if i := slices.IndexFunc(members, func(m Member) bool { return m.StackID == self.StackID }); i >= 0 {
+		self.keepNextKey(members[i])
+	}
 	if err := jsonkv.Set(tx, memberKeys+self.StackID, self); err != nil {
 		return Cluster{}, err
 	}
 	if _, err := m.raiseToFloor(tx, r.By); err != nil { // the steps of a restore that follow need the floor
 		return Cluster{}, err
+	}
+	if r.Why == "restore" {
+		if err := c.abandonAnnouncedKeys(tx, r.By); err != nil {
+			return Cluster{}, err
+		}
 	}
 	wasDrill, err := setDrill(tx, r, members)
 	if err != nil {
@@ -157,6 +168,16 @@ func setGossipKeys(tx storage.Tx, g GossipKeys) (Cluster, error) {
 	case !same(c.GossipKeys, g.Instead):
 		return Cluster{}, fault.New(fault.Conflict, "Another gossip key rotation is in progress; retry when it has finished.")
 	}
+
+	for _, key := range g.Keys {
+		if slices.ContainsFunc(c.GossipKeys, func(stored []byte) bool { return bytes.Equal(stored, key) }) {
+			continue
+		}
+		if err := c.refuseFormerKey(key); err != nil {
+			return Cluster{}, err
+		}
+	}
+
 	c.GossipKeys = g.Keys
 	return c, putAudited(tx, clusterKey, c, g.By, "cluster.gossip_keys", "cluster/"+c.ID, map[string]any{"keys": len(g.Keys)})
 }

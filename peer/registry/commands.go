@@ -34,6 +34,10 @@ type Commands struct {
 	Finalize            storage.Call[Finalization, Finalized]
 	ReplaceCA           storage.Call[NewCA, ReplacedCA]
 	RetireCA            storage.Call[CARetirement, ReplacedCA]
+	AnnounceSealKey     storage.Call[SealKeyAnnouncement, Cluster]
+	SwitchSealKey       storage.Call[SealKeySwitch, Cluster]
+	PrepareNodeKey      storage.Call[NodeKeyChange, Member]
+	AdoptNodeKey        storage.Call[NodeKeyChange, Member]
 }
 
 // Define adds the package's commands to reg.
@@ -61,6 +65,11 @@ func Define(reg *storage.Registry) *Commands {
 		Finalize:     storage.Define(reg, "cluster.version.finalize", migrations{reg}.finalize),
 		ReplaceCA:    storage.Define(reg, "cluster.ca.replace", replaceCA),
 		RetireCA:     storage.Define(reg, "cluster.ca.retire", retireCA),
+
+		AnnounceSealKey: storage.Define(reg, "cluster.seal_key.announce", announceSealKey),
+		SwitchSealKey:   storage.Define(reg, "cluster.seal_key.switch", switchSealKey),
+		PrepareNodeKey:  storage.Define(reg, "cluster.member.key.prepare", prepareNodeKey),
+		AdoptNodeKey:    storage.Define(reg, "cluster.member.key.adopt", adoptNodeKey),
 	}
 }
 

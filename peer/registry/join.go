@@ -88,6 +88,7 @@ func (j *Join) enter(tx storage.Tx, again bool, details map[string]any) (Cluster
 				"remove %s'.",
 			m.StackID, m.StackID)
 	}
+	m.keepNextKey(old)
 	if m.UpgradedAt = old.UpgradedAt; m == old {
 		return GetCluster(tx)
 	}

@@ -73,6 +73,15 @@ func (s JoinSecret) put(tx storage.Tx) error {
 	if slices.ContainsFunc(all, func(old JoinSecret) bool { return old.ID == s.ID }) {
 		return nil
 	}
+
+	var c Cluster
+	if _, err := jsonkv.Get(tx, clusterKey, &c); err != nil {
+		return err
+	}
+	if err := c.refuseFormerKey(s.Key); err != nil {
+		return err
+	}
+
 	all = slices.DeleteFunc(all, func(old JoinSecret) bool { return old.RevokedAt != nil })
 	if len(all) >= maxSecrets {
 		return fault.New(fault.Conflict,

@@ -50,6 +50,10 @@ type Member struct {
 	UpdatedAt     time.Time `json:"updated_at"`
 	// UpgradedAt is when StoreVersion last changed. A member that joined with it has the time of those that had it before.
 	UpgradedAt time.Time `json:"upgraded_at,omitzero"`
+	// NextPublicKey is the hash of the key that the member uses once the seal key of NextGeneration is
+	// active. Both keys identify the member until it has switched.
+	NextPublicKey  string `json:"next_public_key,omitempty"`
+	NextGeneration int    `json:"next_generation,omitempty"`
 }
 
 // addFirstMember adds the first member of a new cluster, which needs no token. When repeated, it returns the existing member. The cluster
@@ -83,6 +87,7 @@ func updateMember(tx storage.Tx, m Member) (Member, error) {
 		return Member{}, err
 	}
 	m.State, m.JoinedAt, m.PublicKey = old.State, old.JoinedAt, old.PublicKey
+	m.keepNextKey(old)
 	if m.UpdatedAt, m.UpgradedAt = old.UpdatedAt, old.UpgradedAt; m == old {
 		return old, nil
 	}

@@ -27,6 +27,9 @@ const (
 	backdate = 5 * time.Minute
 )
 
+// APICAName is the common name of the CAs that the command line generates for the API's certificates.
+const APICAName = "AgentOS API CA"
+
 // Authority is an organisation's certificate authority: its certificate and its private key, in memory.
 type Authority struct {
 	trustDomain string

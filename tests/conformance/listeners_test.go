@@ -380,6 +380,7 @@ func TestAnswers_Joining(t *testing.T) {
 	owner.want(t, 415, recovering, request{body: "{}", headers: []string{"Content-Type", "text/plain"}}, "")
 	owner.want(t, 201, recovering, request{}, "")
 	w.setUp(t, owner, joins, c.Nodes[0].ClusterAddr())
+	announceSealKey(t, owner)
 
 	of = request{as: root, params: map[string]string{"stack_id": "stk_new"}}
 	w.want(t, 200, w.at(t, "POST /v1/admin/cluster/members/{stack_id}:drain"), of)

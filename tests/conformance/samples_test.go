@@ -226,6 +226,7 @@ func catalogSamples() map[string]sample {
 		"GET /v1/admin/tenants":                    root(func(*world) request { return request{query: "limit=2"} }),
 		"POST /v1/admin/cluster/join-tokens":       root(with(object{"ttl_seconds": 60, "uses": 1})),
 		"POST /v1/admin/cluster/join-secrets":      root(with(object{"nodes": []string{"stk_later"}})),
+		"GET /v1/admin/cluster/secrets":            root(nothing),
 		"GET /v1/admin/cluster/join-secrets":       root(nothing),
 		"POST /v1/admin/cluster:rotate-gossip-key": root(nothing),
 		"POST /v1/admin/cluster:rotate-ca":         root(with(object{"force": true})),

@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/hex"
@@ -63,4 +64,15 @@ func (w *world) setUp(t *testing.T, owner, joins *listenerClient, addr string) {
 	if a.Str("proof") != proof("sender", a.Str("join_secret")) || a.Str("files") != "ZmlsZXM=" {
 		t.Errorf("%s: got %s, want the files and their proof", fetching, a.Body)
 	}
+}
+
+// announceSealKey announces a key that no member gets, so the cluster keeps its own.
+func announceSealKey(t *testing.T, owner *listenerClient) {
+	t.Helper()
+	const announcing = "POST /v1/admin:rekey"
+	key, other := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)
+
+	owner.want(t, 400, announcing, request{body: object{"seal_key": key[1:]}}, "")
+	owner.want(t, 200, announcing, request{body: object{"seal_key": key, "force": true, "issue_join_secret": true}}, "")
+	owner.want(t, 409, announcing, request{body: object{"seal_key": other}}, "")
 }

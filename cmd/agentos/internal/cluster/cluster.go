@@ -34,7 +34,7 @@ and "join" on the new machine add or replace a node. The other commands can call
 			Example: "  sudo agentos cluster create --organization acme a.acme.internal b.acme.internal c.acme.internal\n" +
 				"  sudo agentos cluster join\n  agentos cluster status\n  agentos cluster remove stk_old --yes-really",
 		},
-		install.CreateCommand(a), install.AddCommand(a), install.JoinCommand(a),
+		install.CreateCommand(a), install.AddCommand(a), install.JoinCommand(a), install.RekeyCommand(a),
 		clusterInitCommand(a), clusterStatusCommand(a),
 		&cobra.Command{
 			Use: "members", Short: "List the members", Example: "  agentos cluster members", Args: cli.NoArgs,
@@ -92,6 +92,7 @@ func clusterChange(a *cli.App, cmd *cobra.Command, done string, change func(*cli
 
 func clusterStatusCommand(a *cli.App) *cobra.Command {
 	var dir, config string
+	var secrets bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the leader, the voters and how far each member has applied the log",
@@ -99,11 +100,17 @@ func clusterStatusCommand(a *cli.App) *cobra.Command {
 be rolled back, as the called node sees it. This works without a leader. The exit code is 7 while there is none. With
 --data-dir, it reaches the node through its data directory, and needs neither a key nor a certificate. So does
 "sudo agentos cluster status" on a node's machine, if root has no context. --config names the settings of a node that
-is not the package's, and AGENTOS_CONFIG does so if there is no context.`,
+is not the package's, and AGENTOS_CONFIG does so if there is no context.
+
+--secrets lists instead the secrets that "cluster rekey" can't replace, and says how to replace each. A secret is
+exposed if whoever had the machines before the last "cluster rekey" may know it.`,
 		Example: "  agentos cluster status\n  agentos cluster status --data-dir data\n  agentos cluster status --org globex --output json",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			show := func(c *cli.Conn) error { return showCluster(cmd.Context(), a, c, printCluster) }
+			if secrets {
+				show = func(c *cli.Conn) error { return showSecrets(cmd.Context(), a, c) }
+			}
 			if dir != "" {
 				return withSocket(a, cmd, dir, show)
 			}
@@ -122,6 +129,7 @@ is not the package's, and AGENTOS_CONFIG does so if there is no context.`,
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a running node to call, instead of the deployment's")
 	cmd.Flags().StringVar(&config, "config", "", "settings of a running node on this machine, to call it without a key")
+	cmd.Flags().BoolVar(&secrets, "secrets", false, "list the secrets that have to be replaced at their sources")
 	cmd.MarkFlagsMutuallyExclusive("data-dir", "config")
 	return cmd
 }
@@ -150,6 +158,7 @@ func printCluster(a *cli.App, c *client.Cluster) {
 	t.Row("can sign certificates", c.CanSign)
 	postgresRows(t, c.PostgresCopy)
 	caRows(t, c.CA)
+	sealKeyRows(t, c.SealKey)
 	_ = t.Flush()
 	fmt.Fprintln(a.Out)
 	printMembers(a, c)

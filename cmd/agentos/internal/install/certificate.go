@@ -139,12 +139,20 @@ func (s *session) generateCertificate(names []string) error {
 	return s.writeCertificate(ca, names)
 }
 
-// writeCertificate writes the key first, because a node loads both when the certificate changes.
-func (s *session) writeCertificate(ca *production.CA, names []string) error {
+// checkCertificateFiles fails if these commands can't write the API's certificate and its key.
+func (s *session) checkCertificateFiles() error {
 	certName := s.m.NameOf(s.options.APITLSCertFile)
 	keyName := s.m.NameOf(s.options.APITLSKeyFile)
 	if certName == "" || keyName == "" || certName == keyName {
 		return conflict("renew your own certificate with your CA", "api_tls_cert_file and api_tls_key_file must be two files below %s", s.m.Dir)
+	}
+	return nil
+}
+
+// writeCertificate writes the key first, because a node loads both when the certificate changes.
+func (s *session) writeCertificate(ca *production.CA, names []string) error {
+	if err := s.checkCertificateFiles(); err != nil {
+		return err
 	}
 
 	chain, key, err := ca.Issue(s.options.Organization, names)
@@ -152,10 +160,10 @@ func (s *session) writeCertificate(ca *production.CA, names []string) error {
 		return cli.UsageError("%w", err)
 	}
 
-	if err := s.m.Write(keyName, key, machine.Node); err != nil {
+	if err := s.m.Write(s.m.NameOf(s.options.APITLSKeyFile), key, machine.Node); err != nil {
 		return err
 	}
-	if err := s.m.Write(certName, chain, machine.Node); err != nil {
+	if err := s.m.Write(s.m.NameOf(s.options.APITLSCertFile), chain, machine.Node); err != nil {
 		return err
 	}
 	return s.writeTrustFile()

@@ -1,5 +1,5 @@
 // Package install has the commands that set up a production node on the machine where they run:
-// cluster create, add and join, node context and node certificate. Each can be repeated after an
+// cluster create, add, join and rekey, node context and node certificate. Each can be repeated after an
 // interruption, and then completes the work.
 package install
 

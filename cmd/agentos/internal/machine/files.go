@@ -121,6 +121,20 @@ func (m *Machine) Write(name string, data []byte, readers Readers) error {
 	return nil
 }
 
+// Remove deletes a file of the configuration directory, if the file exists.
+func (m *Machine) Remove(name string) error {
+	err := os.Remove(m.Path(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	m.Changed = true
+	return durable.SyncDir(filepath.Dir(m.Path(name)))
+}
+
 // Ensure writes what generate returns, unless the file exists. Other users lose access to an existing one.
 func (m *Machine) Ensure(name string, readers Readers, generate func() ([]byte, error)) error {
 	data, err := m.Read(name)

@@ -20,7 +20,7 @@ import (
 // The common names of the generated certificates.
 const (
 	ownName = "AgentOS API"
-	caName  = "AgentOS API CA"
+	caName  = trust.APICAName
 )
 
 // certificateLife is the validity of the API's CA, whose certificates expire with it. It is long

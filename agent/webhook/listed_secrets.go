@@ -1,0 +1,19 @@
+package webhook
+
+import (
+	"fmt"
+
+	"github.com/nexixai/agentos/internal/secret"
+	"github.com/nexixai/agentos/storage"
+)
+
+// Secrets lists the signing secrets of a tenant's webhooks.
+func (c *Commands) Secrets(r storage.Reader, tenantID string, exposes secret.Exposure) (listed []secret.Listed, err error) {
+	err = c.table.Each(r, tenantID, func(w *stored) {
+		listed = append(listed, secret.Listed{
+			TenantID: tenantID, Kind: "webhook", ID: w.ID, Exposed: exposes(w.Sealed),
+			Replace: fmt.Sprintf("agentos webhooks delete %s --tenant %s, and put it again", w.ID, tenantID),
+		})
+	})
+	return listed, err
+}
