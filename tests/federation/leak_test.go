@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/nexixai/agentos/tests/fake/vendors"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/ports"
 )
@@ -96,9 +96,10 @@ func newSingleNodes(t *testing.T) *singleNodes {
 	return s
 }
 
-// TestHowTo_RecoverFromLeak follows the section of certificates.md after a copy was made of a single
-// node's directory. Afterwards nothing in the copy is accepted, and runs are forwarded in both directions.
-func TestHowTo_RecoverFromLeak(t *testing.T) {
+// TestRekey_SingleNode replaces the secrets after a copy was made of the directory of a single node from
+// "up". Afterwards nothing in the copy is accepted, and runs are forwarded in both directions.
+func TestRekey_SingleNode(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	s := newSingleNodes(t)
 	s.run("acme agentos cluster token create --out acme/join.token")
@@ -109,7 +110,7 @@ func TestHowTo_RecoverFromLeak(t *testing.T) {
 		t.Fatal("globex refuses the node's certificate before the recovery, so the check proves nothing")
 	}
 
-	s.followLeakSection()
+	s.replaceSecrets()
 
 	for _, key := range []string{"admin.key", "owner.key", "tnt_main.key", "planted.key"} {
 		s.await("acme agentos whoami --key-file leaked/" + key + "; test $? = 4")
@@ -136,40 +137,19 @@ func TestHowTo_RecoverFromLeak(t *testing.T) {
 	s.run("globex agentos peerings get acme | grep " + current)
 }
 
-// followLeakSection runs the section's commands, and fills in their placeholders from earlier output.
-func (s *singleNodes) followLeakSection() {
-	values := map[string][]string{}
-	for _, step := range sectionSteps(s.t, "certificates.md", "Recover from a leak") {
-		if strings.Contains(step.command, "mv acme/data") { // "Stop it after the backup"
-			s.nodes["acme"].Signal(s.t, syscall.SIGTERM)
-			s.nodes["acme"].Wait(s.t, time.Minute)
-		}
+// replaceSecrets follows certificates.md, with the changes that the reference gives for a single node.
+func (s *singleNodes) replaceSecrets() {
+	s.run("acme rm acme/admin.key && agentos admin recover --data-dir acme/data --out acme/admin.key --revoke-others")
+	s.run("acme agentos cluster rekey --new new-keys --config acme/stk_1.yaml")
+	s.run("acme agentos cluster rekey new-keys --config acme/stk_1.yaml")
 
-		commands := []string{step.command}
-		if placeholder := regexp.MustCompile(`\b(KEY|SECRET_ID|CLUSTER_ID)\b`).FindString(step.command); placeholder != "" {
-			commands = nil
-			for _, value := range values[placeholder] {
-				commands = append(commands, strings.Replace(step.command, placeholder, value, 1))
-			}
-		}
+	s.run("acme rm acme/owner.key acme/tnt_main.key")
+	s.run("acme agentos keys create --tenant tnt_main --principal usr_admin --type user --role tenant_admin --out acme/tnt_main.key")
+	s.run("acme agentos keys create --tenant tnt_main --principal usr_owner --type user --role platform_admin --out acme/owner.key")
 
-		for _, command := range commands {
-			if strings.Contains(command, "reattach") { // the peer has to see the restored node first
-				s.await("acme agentos admin status --data-dir acme/data")
-				s.await(command)
-				continue
-			}
-
-			out := s.run(command)
-			switch {
-			case strings.Contains(command, "keys list"):
-				values["KEY"] = column(out, 0, "key_")
-			case strings.Contains(command, "secret list"):
-				values["SECRET_ID"] = column(out, 0, "jsc_")
-			case strings.Contains(command, "agentos restore"):
-				values["CLUSTER_ID"] = regexp.MustCompile(`--cluster (clu_\w+)`).FindStringSubmatch(out)[1:]
-			}
-		}
+	list := s.run("acme agentos cluster status --secrets")
+	for _, command := range regexp.MustCompile(`agentos keys delete \S+ --tenant tnt_main`).FindAllString(list, -1) {
+		s.run("acme " + command)
 	}
 }
 

@@ -1,14 +1,8 @@
 package released_test
 
 import (
-	"bytes"
-	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"io"
-	"net"
-	"net/http"
-	"path/filepath"
 
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -25,17 +19,5 @@ func (w *secretsWorld) createSetupToken(n *harness.Node) {
 	body := harness.JSON(`{"token_id":"0123456789abcdef","stack_id":"stk_later","host":"127.0.0.1:1","ttl_seconds":600,
 		"key":%q,"files":%q}`, random("AdminSetup.key"), random("AdminSetup.files", "ClusterSetupAnswer.files"))
 
-	socket := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(n.DataDir, "admin.sock"))
-	}}
-	defer socket.CloseIdleConnections()
-
-	response, err := (&http.Client{Transport: socket}).Post("http://node/v1/admin:setup", "application/json", bytes.NewReader(body))
-	must(w.T, err)
-	defer response.Body.Close()
-
-	text, _ := io.ReadAll(response.Body)
-	if response.StatusCode != http.StatusCreated {
-		w.Fatalf("got %d %s, want a set-up token", response.StatusCode, text)
-	}
+	postToSocket(w.T, n, "/v1/admin:setup", body)
 }

@@ -26,6 +26,10 @@ func TestSecrets_Backup(t *testing.T) {
 	w.putOtherSecrets()
 	w.createSetupToken(n)
 
+	sealKey, joinSecret := replaceSealKey(t, n, w.tenant.Root)
+	w.note(sealKey, "AdminRekey.seal_key")
+	w.note(joinSecret, "JoinSecret.secret")
+
 	if got, want := slices.Sorted(maps.Keys(w.markers)), secretFields(t); !slices.Equal(got, want) {
 		t.Errorf("every secret field needs a marker, or an entry in harmlessFields:\ngot  %v\nwant %v", got, want)
 	}

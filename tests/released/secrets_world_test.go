@@ -200,16 +200,18 @@ func (w *secretsWorld) putTools() {
 	w.tenant.Want(w.T, 204, "DELETE", "/v1/tools/tool.gone", nil)
 }
 
-// putOtherSecrets fills the secret fields that don't belong to tools.
-func (w *secretsWorld) putOtherSecrets() {
-	send := func(c *harness.Client, method, path, format string, args ...any) harness.Answer {
-		w.Helper()
-		a := c.Do(w.T, method, path, harness.JSON(format, args...), "Idempotency-Key", rand.Text())
-		if a.Status/100 != 2 {
-			w.Fatalf("%s %s: got %d %s, want success", method, path, a.Status, a.Body)
-		}
-		return a
+func (w *secretsWorld) send(c *harness.Client, method, path, format string, args ...any) harness.Answer {
+	w.Helper()
+	a := c.Do(w.T, method, path, harness.JSON(format, args...), "Idempotency-Key", rand.Text())
+	if a.Status/100 != 2 {
+		w.Fatalf("%s %s: got %d %s, want success", method, path, a.Status, a.Body)
 	}
+	return a
+}
+
+// putReplaceableSecrets fills the secret fields of stored resources other than tools, with new values each time.
+func (w *secretsWorld) putReplaceableSecrets() {
+	send := w.send
 	s3 := func(schema string) string {
 		return fmt.Sprintf(`{"endpoint":%q,"region":"test","bucket":"buckets","prefix":"%s/","access_key_id":"a",
 			"secret_access_key":%q,"session_token":%q}`,
@@ -224,10 +226,16 @@ func (w *secretsWorld) putOtherSecrets() {
 	send(admin, "PUT", "/v1/admin/tiers/fast", `{"tier":{"models":["builtin/echo-1"]}}`)
 	send(admin, "PUT", "/v1/admin/file-bucket", `{"file_bucket":{"s3":%s}}`, s3("FileBucketPut.file_bucket"))
 	send(admin, "PUT", "/v1/admin/backup-targets/far", `{"backup_target":{"s3":%s}}`, s3("BackupTargetPut.backup_target"))
-	send(admin, "POST", "/v1/admin/issuers:explain", `{"token":%q}`, w.mark("TokenExplain.token"))
 
 	webhook := send(tenant, "PUT", "/v1/webhooks/whk_one", `{"webhook":{"url":%q,"events":["agentos.run.failed"]}}`, w.url)
 	w.note(webhook.Str("webhook.secret"), "Webhook.secret")
+}
+
+// putOtherSecrets fills the secret fields that don't belong to tools.
+func (w *secretsWorld) putOtherSecrets() {
+	send, admin := w.send, w.tenant.Root
+	w.putReplaceableSecrets()
+	send(admin, "POST", "/v1/admin/issuers:explain", `{"token":%q}`, w.mark("TokenExplain.token"))
 
 	key := send(admin, "POST", "/v1/admin/tenants/"+w.tenant.ID+"/keys", `{"principal_id":"svc_one"}`)
 	w.note(key.Str("key.secret"), "IssuedKey.secret")

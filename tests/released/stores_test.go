@@ -23,6 +23,7 @@ import (
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/fake/s3server"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -100,7 +101,8 @@ func TestStores(t *testing.T) {
 	t.Run("v20 without its seal key", openWithoutSealKey)
 }
 
-func openFixture(t *testing.T, version int, server *receiver) {
+// startFixture starts today's binary on a copy of a fixture.
+func startFixture(t *testing.T, version int, server *receiver) (*harness.Cluster, *harness.Node, manifest) {
 	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
 	n := c.Restored(t, fixtureNode, toolNetworks)
 	m := extract(t, fixturePath(version), n.DataDir)
@@ -109,6 +111,11 @@ func openFixture(t *testing.T, version int, server *receiver) {
 	}
 	n.Launch(t)
 	n.AwaitReady(t)
+	return c, n, m
+}
+
+func openFixture(t *testing.T, version int, server *receiver) {
+	c, n, m := startFixture(t, version, server)
 	admin, tenant := c.Admin(t, 0), n.Client(m.TenantKey)
 	if got := c.Describe(t, 0).Int("cluster.store_version"); got != int64(max(version, floor)) {
 		t.Fatalf("the store has version %d at the first request, want %d", got, max(version, floor))
@@ -159,6 +166,46 @@ func openFixture(t *testing.T, version int, server *receiver) {
 		checkUsersMemory(t, tenant)
 		checkKeptPeriod(t, tenant)
 		checkActedRun(t, tenant, m.Acted)
+	}
+}
+
+// TestStores_Rekeyed replaces the seal key of each fixture twice. CI tries only the fixture that has
+// bucket files without keys of their own.
+func TestStores_Rekeyed(t *testing.T) {
+	t.Parallel()
+	if !harness.InNamespace(t, suite.Binary(t), 20*time.Minute) {
+		return
+	}
+
+	server := startFixtureServer(t)
+	versions := []int{14}
+	if form.Long() {
+		versions = fixtureVersions()
+	}
+
+	for _, version := range versions {
+		t.Run(fmt.Sprint("v", version), func(t *testing.T) {
+			c, n, m := startFixture(t, version, server)
+			admin, tenant := c.Admin(t, 0), n.Client(m.TenantKey)
+			m.compare(t, admin, tenant)
+			admin.Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
+
+			checkAfterTwoRekeys(t, n, admin, func() {
+				m.forgetOwnCA(t)
+				m.compare(t, admin, tenant)
+				if version >= 3 {
+					approve(t, tenant, m.Waiting[0])
+					server.awaitDelivery(t, m.Waiting[0], m.WebhookSecret)
+				}
+				if version >= 19 {
+					checkTrigger(t, tenant, m.Triggered)
+					checkPersonalLogin(t, tenant, m.LoginKey)
+				}
+				if version >= 21 {
+					checkSealedTool(t, tenant)
+				}
+			})
+		})
 	}
 }
 

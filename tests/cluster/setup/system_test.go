@@ -98,7 +98,7 @@ func TestSudo_context(t *testing.T) {
 	s.run(s.asAnn("sudo agentos cluster status"), "stk_a")
 	s.run(fmt.Sprint("chown ", callerID, " ", key))
 
-	// Step 1 of "Recover from a leak".
+	// Steps 2 and 4 of "Recover from a leak".
 	s.run(s.asAnn("cp -r .config/agentos/acme leaked"))
 	s.run(s.asAnn("sudo agentos admin recover --data-dir " + s.etc + "/data --revoke-others >/dev/null"))
 	s.run(s.asAnn("sudo agentos node context && agentos keys list --tenant tnt_main --all && agentos runs list"), "refuses the key")

@@ -62,6 +62,73 @@ func TestSystemd_SetUp(t *testing.T) {
 	s.restoreTwice(saved)
 }
 
+// TestSystemd_RecoverFromLeak follows the section of certificates.md on three machines. No unit restarts,
+// and the new files have the rights of those that they replace.
+func TestSystemd_RecoverFromLeak(t *testing.T) {
+	machines := newSite(t, "")
+	if machines == nil {
+		return
+	}
+	s := &setUp{site: machines, tokens: map[string]string{}}
+
+	for _, name := range memberNames {
+		s.installOn(name)
+	}
+	s.guide("install.md", "2. Create the cluster")
+	s.awaitMembers()
+
+	const state = `systemctl show --property InvocationID agentos; sudo sh -c 'stat --format "%n %U:%G %a" /etc/agentos/keys/*'`
+	before := map[string]string{}
+	for _, name := range memberNames {
+		before[name] = s.machines[name].Run(state)
+		s.machines[name].Run("sudo cp -r /etc/agentos/keys /var/lib/agentos/trust /tmp")
+	}
+
+	a := s.machines["a"]
+	a.Run("cp -r .config/agentos/acme leaked")
+	s.followLeakSection()
+
+	for _, name := range memberNames {
+		m := s.machines[name]
+		if got := m.Run(state); got != before[name] {
+			t.Errorf("%s: got\n%s\nwant\n%s", name, got, before[name])
+		}
+		m.Run(`sudo sh -ec 'for file in seal.key gossip.key join.secret api.pem; do cmp -s /tmp/keys/$file /etc/agentos/keys/$file && exit 1; done
+			! cmp -s /tmp/trust/node.key /var/lib/agentos/trust/node.key'`)
+	}
+
+	a.Run("agentos whoami --key-file leaked/tnt_main.key && exit 1 || test $? = 4")
+	a.Run("agentos runs list && agentos backup verify acme.backup --seal-key-file new-keys/seal.key")
+
+	a.Run("sudo systemctl restart agentos")
+	s.awaitMembers()
+}
+
+// followLeakSection runs the commands of acme's machines, and does what the text between them says.
+func (s *setUp) followLeakSection() {
+	page := string(deploytest.Must(os.ReadFile("../../../../docs/how-to/certificates.md")))
+	_, section, _ := strings.Cut(page, "\n## Recover from a leak\n")
+	a := s.machines["a"]
+
+	var output string
+	for _, line := range regexp.MustCompile(`(?m)^([abc])\$ (.*)$`).FindAllStringSubmatch(section, -1) {
+		name, command := line[1], line[2]
+		if strings.Contains(command, "keys delete") {
+			command = strings.Join(regexp.MustCompile(`agentos keys delete \S+ --tenant \S+`).FindAllString(output, -1), " && ")
+		}
+
+		output = s.machines[name].Run(command)
+		s.t.Logf("%s$ %s\n%s", name, command, output)
+
+		if strings.Contains(command, "--new") {
+			archive := a.Run("tar -c new-keys | base64")
+			for _, other := range memberNames[1:] {
+				s.machines[other].Run("base64 -d <<'END' | tar -x\n" + archive + "END")
+			}
+		}
+	}
+}
+
 // installOn installs the package, and gives the machine a second interface, as a container runtime does.
 func (s *setUp) installOn(name string) {
 	m := s.machines[name]
