@@ -362,7 +362,7 @@ func TestServer_AdminApart(t *testing.T) {
 		}
 		for path, want := range map[string][2]int{ // on the public listener when separate, on the admin listener
 			"/v1/admin/tenants": {404, 200}, "/v1/admin/audit": {404, 200}, "/v1/admin/prices": {404, 200}, "/v1/admin/cluster": {404, 200},
-			"/v1/federation/peerings": {200, 200}, "/v1/runs": {200, 404}, "/v1/runs": {200, 404}, "/healthz": {200, 200}, "/readyz": {200, 200},
+			"/v1/federation/peerings": {200, 200}, "/v1/runs": {200, 404}, "/v1/usage": {200, 200}, "/healthz": {200, 200}, "/readyz": {200, 200},
 		} {
 			public := want[0]
 			if !apart {
