@@ -359,48 +359,6 @@ func request[T any](ctx context.Context, c *Client, r Request, noun string) (*T,
 	return v, nil
 }
 
-// member decodes one member of the response.
-func (a *Answer) member(name string, v any) error {
-	members, err := membersOf(a.Body)
-	if err != nil {
-		return err
-	}
-	return members.decode(name, v)
-}
-
-// responseMembers are the members of a response, by name. Their values are parts of its body.
-type responseMembers map[string][]byte
-
-func membersOf(body []byte) (responseMembers, error) {
-	members := make(responseMembers)
-	err := rawjson.EachMember(body, func(name, value []byte) error {
-		members[rawjson.TextOrRaw(name)] = value
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("failed to decode the response: %w", err)
-	}
-	return members, nil
-}
-
-func (m responseMembers) decode(name string, v any) error {
-	raw, ok := m[name]
-	if !ok {
-		return fmt.Errorf("the response has no field %q", name)
-	}
-	if err := json.Unmarshal(raw, v); err != nil {
-		return fmt.Errorf("failed to decode response field %q: %w", name, err)
-	}
-	return nil
-}
-
-// optional decodes a member that most responses lack, and leaves v unchanged if it is missing or invalid.
-func (a *Answer) optional(name string, v any) {
-	if bytes.Contains(a.Body, []byte(`"`+name+`"`)) {
-		_ = a.member(name, v)
-	}
-}
-
 // at returns a request for the path that route makes.
 func at(method, template string, body any, ids ...string) (Request, error) {
 	path, err := route(template, ids...)

@@ -72,7 +72,8 @@ func (p *rawPage) decode(body []byte, plural string, items any) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := p.members.decode(plural, &p.items); err != nil {
+	p.items, err = p.members.items(plural)
+	if err != nil {
 		return err
 	}
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/creack/pty"
 
-	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/tests/ports"
 )
 
@@ -134,7 +134,7 @@ func fits(t *testing.T, columns int, lines []string) {
 	t.Helper()
 	for _, line := range lines {
 		words := strings.Fields(line)
-		if w := cli.TextWidth(line); w > columns && cli.TextWidth(words[len(words)-1]) < 64 {
+		if w := terminal.TextWidth(line); w > columns && terminal.TextWidth(words[len(words)-1]) < 64 {
 			t.Errorf("a line takes %d of %d columns: %s", w, columns, line)
 		}
 	}

@@ -27,6 +27,7 @@ var ownWrites = []struct{ path, call, why string }{
 	{"node/internal/datadir/datadir.go", "OpenFile", "a lock"},
 	{"cmd/agentos/internal/userconfig/userconfig.go", "OpenFile", "a lock"},
 	{"cmd/agentos/internal/outfile/outfile.go", "OpenFile", "a pipe or a device"},
+	{"cmd/agentos/internal/listprint/spool.go", "CreateTemp", "a buffer, which is removed"},
 	{"cmd/agentos/internal/fleet/fleet.go", "OpenFile", "a lock"},
 	{"cmd/agentos/internal/fleet/preflight.go", "CreateTemp", "a probe, which is removed"},
 	{"cmd/agentos/internal/fleet/process.go", "OpenFile", "a node's log"},

@@ -29,7 +29,7 @@ var orders = []order{
 	{"cmd/agentos", []string{
 		"internal/gitignore", "internal/cafile", "internal/logins", "internal/apiurls", "internal/guesses", "internal/prompt",
 		"internal/fleet", "internal/production", "internal/edit", "internal/outfile", "internal/machine",
-		"internal/userconfig", "internal/cli",
+		"internal/userconfig", "internal/terminal", "internal/listprint", "internal/cli",
 		"internal/apply", "internal/replay", "internal/documents", "internal/runs",
 		"internal/agents", "internal/models", "internal/exportdir", "internal/tenantimport", "internal/tenants",
 		"internal/peers", "internal/install", "internal/cluster",

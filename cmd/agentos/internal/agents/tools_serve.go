@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/api/worker"
 	"github.com/nexixai/agentos/api/worker/program"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -318,7 +319,7 @@ func reportWork(a *cli.App, e worker.Event) {
 	case e.What == worker.Retrying:
 		a.Say("%s: %s; retrying", e.Call.ID, cli.Escape(e.Err.Error()))
 	case e.What == worker.Acknowledged && e.Err != nil:
-		a.Say("%s failed after %v: %s", e.Call.ToolID, e.Took.Round(time.Millisecond), cli.Truncate(cli.Escape(e.Err.Error()), 200))
+		a.Say("%s failed after %v: %s", e.Call.ToolID, e.Took.Round(time.Millisecond), terminal.Truncate(cli.Escape(e.Err.Error()), 200))
 	case e.What == worker.Acknowledged:
 		a.Say("%s done after %v", e.Call.ToolID, e.Took.Round(time.Millisecond))
 	case e.What == worker.Canceled:

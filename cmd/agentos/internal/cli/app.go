@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -237,9 +238,9 @@ func (a *App) Say(format string, args ...any) {
 		text = a.QualifyCommands(text)
 	}
 	text = "agentos: " + text
-	if columns := TerminalWidth(a.Err); columns > 0 {
-		text = strings.Replace(text, "error: agentos", "error:"+unbroken+"agentos", 1) // which isn't advice
-		text = strings.Join(Wrap(text, columns-len(Gap)), "\n"+Gap)
+	if columns := terminal.Width(a.Err); columns > 0 {
+		text = strings.Replace(text, "error: agentos", "error:"+terminal.Unbroken+"agentos", 1) // which isn't advice
+		text = strings.Join(terminal.Wrap(text, columns-len(Gap)), "\n"+Gap)
 	}
 	fmt.Fprintln(a.Err, text)
 }

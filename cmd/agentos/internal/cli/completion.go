@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 // completionPatience is how long a node may take to say what there is. Who waits longer types on.
@@ -65,11 +66,11 @@ func arguments() map[string]completer {
 			if fleet.IsProbe(r) {
 				return "", ""
 			}
-			return r.ID, r.AgentID + ", " + r.Status + " " + Ago(r.CreatedAt, time.Now())
+			return r.ID, r.AgentID + ", " + r.Status + " " + terminal.Ago(r.CreatedAt, time.Now())
 		}, 1), // the newest
 		"CALL":  openCalls,
 		"AGENT": listed(RoleUser, (*client.Client).Agents, func(v *client.Agent) (string, string) { return v.ID, v.Name }),
-		"TOOL":  listed(RoleUser, (*client.Client).Tools, func(v *client.Tool) (string, string) { return v.ID, Truncate(v.Description, 50) }),
+		"TOOL":  listed(RoleUser, (*client.Client).Tools, func(v *client.Tool) (string, string) { return v.ID, terminal.Truncate(v.Description, 50) }),
 		"PEER":  peerNames(true, true),
 		"MEMBER": listed(RoleAny, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) {
 			if p.Source != "member" {

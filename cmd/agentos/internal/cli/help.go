@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 // section is a titled part of a list of commands. names are in the order shown.
@@ -46,7 +48,7 @@ func listCommands(b *strings.Builder, parent *cobra.Command, columns int) {
 			if delete(left, name); cmd == nil {
 				continue
 			}
-			for _, line := range Wrap(cmd.Short, columns-width-2*len(Gap)) {
+			for _, line := range terminal.Wrap(cmd.Short, columns-width-2*len(Gap)) {
 				b.WriteString(Gap + pad(name, width) + Gap + line + "\n")
 				name = ""
 			}
@@ -58,7 +60,7 @@ func listCommands(b *strings.Builder, parent *cobra.Command, columns int) {
 // help prints what a command is for and how it is used, in lines that fit the screen.
 func (a *App) help(cmd *cobra.Command, _ []string) {
 	columns := 80
-	if screen := TerminalWidth(a.Out); screen > 0 {
+	if screen := terminal.Width(a.Out); screen > 0 {
 		columns = min(screen, 120)
 	}
 	var b strings.Builder
@@ -67,7 +69,7 @@ func (a *App) help(cmd *cobra.Command, _ []string) {
 		text = cmd.Short + "."
 	}
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
-		b.WriteString(strings.Join(Wrap(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
+		b.WriteString(strings.Join(terminal.Wrap(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
 	}
 	if cmd.Example != "" {
 		fmt.Fprintf(&b, "Examples:\n%s\n\n", cmd.Example)

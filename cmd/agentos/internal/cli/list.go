@@ -7,12 +7,15 @@ import (
 	"iter"
 	"maps"
 	"math"
+	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/listprint"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 // Paging holds the flags of a list command.
@@ -133,8 +136,11 @@ func (l Listing[T]) Show(ctx context.Context, a *App, p Paging) error {
 		}
 		for _, item := range items {
 			row(t, item)
+			if err := t.FlushIfLong(); err != nil {
+				return err
+			}
 		}
-		return t.FlushIfLong()
+		return nil
 	})
 	if err != nil {
 		return err
@@ -161,8 +167,8 @@ func (l Listing[T]) Show(ctx context.Context, a *App, p Paging) error {
 
 func (l Listing[T]) showJSON(ctx context.Context, a *App, p Paging) error {
 	out := a.NewListPrinter(l.Plural)
-	var joined spool
-	defer joined.close()
+	var joined listprint.Spool
+	defer joined.Close()
 
 	next, err := l.request(ctx, a, p, func(page *client.Page[T]) error {
 		if l.Joined != "" {
@@ -170,7 +176,7 @@ func (l Listing[T]) showJSON(ctx context.Context, a *App, p Paging) error {
 			if err := page.Beside(l.Joined, &part); err != nil {
 				return err
 			}
-			if err := joined.add(part); err != nil {
+			if err := joined.Add(part); err != nil {
 				return err
 			}
 		}
@@ -182,7 +188,7 @@ func (l Listing[T]) showJSON(ctx context.Context, a *App, p Paging) error {
 
 	if l.Joined != "" {
 		out.BeginList(l.Joined)
-		if err := joined.each(out.Print); err != nil {
+		if err := joined.Each(out.Print); err != nil {
 			return err
 		}
 	}
@@ -199,7 +205,7 @@ func (l Listing[T]) showJSON(ctx context.Context, a *App, p Paging) error {
 // table returns the empty table for the output, and the function that adds an item to it.
 func (l Listing[T]) table(a *App) (*Table, func(*Table, T)) {
 	v := View[T]{l.Heads, l.Row, l.Layout}
-	if TerminalWidth(a.Out) > 0 && l.Terminal != nil {
+	if terminal.Width(a.Out) > 0 && l.Terminal != nil {
 		v = *l.Terminal
 	}
 
@@ -269,6 +275,13 @@ func (l Listing[T]) request(ctx context.Context, a *App, p Paging, show func(*cl
 			room -= len(shown.Items)
 			if err := show(shown); err != nil || room == 0 {
 				return err
+			}
+
+			// The collector would let the heap grow to twice the size that it has with a large page in it.
+			if p.all && len(c.answer.Body) > listprint.Held {
+				c.answer.Body = nil
+				*page = client.Page[T]{Next: page.Next}
+				runtime.GC()
 			}
 		}
 		return nil

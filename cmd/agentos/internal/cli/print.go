@@ -11,6 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/listprint"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
@@ -22,6 +24,11 @@ func (a *App) PrintJSON(v any) error {
 		_, err = a.Out.Write(text)
 	}
 	return err
+}
+
+// NewListPrinter is PrintJSON for an object that begins with a list of any length.
+func (a *App) NewListPrinter(name string) *listprint.Printer {
+	return listprint.New(listprint.Options{Out: a.Out, Format: a.format, YAML: a.yaml}, name)
 }
 
 // format returns what PrintJSON writes.
@@ -230,7 +237,7 @@ func (a *App) PrintDone(what, name string) error {
 // ShortPath shortens a path below the working directory to a relative one, for people. Programs get the whole path.
 func (a *App) ShortPath(path string) string {
 	here, err := os.Getwd()
-	if err != nil || TerminalWidth(a.Out) == 0 {
+	if err != nil || terminal.Width(a.Out) == 0 {
 		return path
 	}
 	if short, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(short) {

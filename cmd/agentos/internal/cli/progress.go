@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"strings"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 // ClearLine returns a terminal's cursor to the beginning of an empty line.
@@ -19,7 +21,7 @@ type Progress struct {
 func (a *App) NewProgress(total int) *Progress {
 	p := &Progress{a: a, total: total}
 	if total > 0 && a.Getenv("TERM", "") != "dumb" { // which can't clear a line
-		p.columns = TerminalWidth(a.Err)
+		p.columns = terminal.Width(a.Err)
 	}
 	return p
 }
@@ -32,7 +34,7 @@ func (p *Progress) Show(done int, text string) {
 	const width = 20
 	full := width * min(done, p.total) / p.total
 	line := fmt.Sprintf("[%s%s] %d/%d %s", strings.Repeat("#", full), strings.Repeat("-", width-full), done, p.total, Escape(text))
-	fmt.Fprint(p.a.Err, ClearLine+Truncate(line, p.columns-1))
+	fmt.Fprint(p.a.Err, ClearLine+terminal.Truncate(line, p.columns-1))
 }
 
 // Clear removes the bar.

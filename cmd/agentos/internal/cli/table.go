@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/listprint"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 // Gap stands between two columns.
@@ -71,7 +73,7 @@ func (a *App) NewTable(heads ...string) *Table {
 }
 
 func newTable(w io.Writer, heads ...string) *Table {
-	t := &Table{w: w, screen: TerminalWidth(w), now: time.Now()}
+	t := &Table{w: w, screen: terminal.Width(w), now: time.Now()}
 	for _, h := range heads {
 		t.Heads = append(t.Heads, strings.ToUpper(h))
 	}
@@ -98,7 +100,7 @@ func (t *Table) Row(cells ...any) {
 			c = *at
 		}
 		if at, ok := c.(time.Time); ok && t.screen > 0 && t.Heads != nil && !at.IsZero() {
-			c = Ago(at, t.now)
+			c = terminal.Ago(at, t.now)
 		}
 		if list, ok := c.([]string); ok && t.screen > 0 {
 			c = strings.Join(list, ", ")
@@ -116,7 +118,7 @@ const cellOverhead = 32
 // FlushIfLong writes and forgets the rows so far if they have become many. Later rows continue the
 // table: on a terminal below new heads, and elsewhere in columns that are at least as wide.
 func (t *Table) FlushIfLong() error {
-	if t.size < heldOutput {
+	if t.size < listprint.Held {
 		return nil
 	}
 
@@ -181,12 +183,12 @@ func (t *Table) headRow() []entry {
 func (t *Table) pairs() error {
 	names := 0
 	for _, row := range t.rows {
-		names = max(names, TextWidth(row[0].text))
+		names = max(names, terminal.TextWidth(row[0].text))
 	}
 	var b strings.Builder
 	for _, row := range t.rows {
 		name := row[0].text
-		for _, line := range Wrap(row[1].text, t.screen-names-len(Gap)) {
+		for _, line := range terminal.Wrap(row[1].text, t.screen-names-len(Gap)) {
 			b.WriteString(strings.TrimRight(pad(name, names)+Gap+line, " ") + "\n")
 			name = ""
 		}
@@ -280,10 +282,10 @@ func (t *Table) column(head string) int { return slices.Index(t.Heads, strings.T
 
 // width returns the width of a column's widest cell.
 func (t *Table) width(column int) int {
-	w := TextWidth(t.Heads[column])
+	w := terminal.TextWidth(t.Heads[column])
 	for _, row := range t.rows {
 		if column < len(row) {
-			w = max(w, TextWidth(row[column].text))
+			w = max(w, terminal.TextWidth(row[column].text))
 		}
 	}
 	return w
@@ -294,8 +296,8 @@ func (t *Table) longestWord(column int) int {
 	w := 0
 	for _, row := range t.rows {
 		if column < len(row) && !t.isCut(column, row[column]) {
-			for _, word := range Wrap(row[column].text, 0) {
-				w = max(w, TextWidth(word))
+			for _, word := range terminal.Wrap(row[column].text, 0) {
+				w = max(w, terminal.TextWidth(word))
 			}
 		}
 	}
@@ -318,10 +320,10 @@ func (t *Table) lines(row []entry, columns, widths []int, indent string) string 
 			line += pad(row[i].text, widths[i]) + Gap
 			continue
 		}
-		before := TextWidth(line)
-		folded := Wrap(row[i].text, t.screen-before)
+		before := terminal.TextWidth(line)
+		folded := terminal.Wrap(row[i].text, t.screen-before)
 		if t.isCut(i, row[i]) {
-			folded = WrapLines(row[i].text, t.screen-before, t.Layout.MaxLines)
+			folded = terminal.WrapLines(row[i].text, t.screen-before, t.Layout.MaxLines)
 		}
 		line += strings.Join(folded, "\n"+strings.Repeat(" ", before))
 	}
@@ -330,5 +332,5 @@ func (t *Table) lines(row []entry, columns, widths []int, indent string) string 
 
 // pad fills s with spaces up to so many columns.
 func pad(s string, columns int) string {
-	return s + strings.Repeat(" ", max(0, columns-TextWidth(s)))
+	return s + strings.Repeat(" ", max(0, columns-terminal.TextWidth(s)))
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 const (
@@ -143,7 +145,7 @@ func TestTable_widths(t *testing.T) {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(b.String()) {
-			if line = strings.TrimSpace(line); TextWidth(line) > tab.screen && len(strings.Fields(line)) > 1 {
+			if line = strings.TrimSpace(line); terminal.TextWidth(line) > tab.screen && len(strings.Fields(line)) > 1 {
 				t.Fatalf("%d columns are too few for %q in\n%s", tab.screen, line, b.String())
 			}
 		}
@@ -179,7 +181,7 @@ waits for  an approval for
 // Nothing fails on a terminal that is narrower than any text.
 func TestFold_narrow(t *testing.T) {
 	for most := -30; most <= 30; most++ {
-		if got := strings.Join(Wrap("needs tool.crm.find,tool.crm.put,tool.crm.delete and an approval; agentos calls list", most), ""); !strings.Contains(got, "agentos calls list") {
+		if got := strings.Join(terminal.Wrap("needs tool.crm.find,tool.crm.put,tool.crm.delete and an approval; agentos calls list", most), ""); !strings.Contains(got, "agentos calls list") {
 			t.Errorf("in %d columns: %q", most, got)
 		}
 	}

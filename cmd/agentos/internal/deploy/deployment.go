@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -94,7 +95,7 @@ type progress struct {
 }
 
 func newProgress(a *cli.App, verbose bool) *progress {
-	p := &progress{w: a.Err, columns: cli.TerminalWidth(a.Err), verbose: verbose}
+	p := &progress{w: a.Err, columns: terminal.Width(a.Err), verbose: verbose}
 	if verbose || os.Getenv("TERM") == "dumb" { // which can't clear a line
 		p.columns = 0
 	}
@@ -130,7 +131,7 @@ func (p *progress) printTerminal(e fleet.Event) {
 	case fleet.Step, fleet.Notice:
 		line = fmt.Sprintf("%-10s %s %s", e.Phase, count(e), cli.Escape(e.Text))
 	}
-	fmt.Fprint(p.w, cli.ClearLine+cli.Truncate(line, p.columns-1)) // a full line would move the cursor to the next one
+	fmt.Fprint(p.w, cli.ClearLine+terminal.Truncate(line, p.columns-1)) // a full line would move the cursor to the next one
 }
 
 func count(e fleet.Event) string { return fmt.Sprintf("%d/%d", e.Done, e.Total) }

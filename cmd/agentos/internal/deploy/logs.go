@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
@@ -102,7 +103,7 @@ func printLogs(ctx context.Context, a *cli.App, files map[string]string, last in
 // printLog prints complete lines. With JSON output, each line is an object with its node; a line that isn't JSON becomes the
 // object's msg. On a terminal, people get the same in words.
 func printLog(a *cli.App, id, text string, many bool) error {
-	columns := cli.TerminalWidth(a.Out)
+	columns := terminal.Width(a.Out)
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\r\n")
 		entry := map[string]any{}
@@ -122,7 +123,7 @@ func printLog(a *cli.App, id, text string, many bool) error {
 			}
 			continue
 		case columns > 0 && isEntry:
-			line = strings.Join(cli.Wrap(inPlainWords(id, entry, many), columns-len(cli.Gap)), "\n"+cli.Gap)
+			line = strings.Join(terminal.Wrap(inPlainWords(id, entry, many), columns-len(cli.Gap)), "\n"+cli.Gap)
 		case many:
 			line = id + "  " + cli.Escape(line)
 		default:

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cluster"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 func statusCommand(a *cli.App) *cobra.Command {
@@ -96,7 +97,7 @@ func printStatus(a *cli.App, s *fleet.Status) error {
 	}
 	for _, adv := range s.Advice {
 		command := strings.ReplaceAll(adv.Command, s.StateDir, a.ShortPath(s.StateDir))
-		fmt.Fprintf(a.Out, "\nTo %s:\n  %s\n", adv.What, strings.Join(asTyped(command, cli.TerminalWidth(a.Out)-len(cli.Gap)), "\n    "))
+		fmt.Fprintf(a.Out, "\nTo %s:\n  %s\n", adv.What, strings.Join(asTyped(command, terminal.Width(a.Out)-len(cli.Gap)), "\n    "))
 	}
 	return nil
 }

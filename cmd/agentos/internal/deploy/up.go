@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -131,7 +132,7 @@ func printUp(a *cli.App, r *fleet.Report) error {
 	for i, command := range next {
 		rest := len(next) - 1 - i // each needs a line
 		command = strings.ReplaceAll(command, r.StateDir, a.ShortPath(r.StateDir))
-		typed := asTyped(command, cli.TerminalWidth(a.Out)-len("next   "))
+		typed := asTyped(command, terminal.Width(a.Out)-len("next   "))
 		if len(lines)+len(typed)+rest > most {
 			typed = []string{command}
 		}
@@ -147,7 +148,7 @@ func printUp(a *cli.App, r *fleet.Report) error {
 // asTyped breaks a command between its flags, as one types it on lines of so many columns; 0 and less leave it whole.
 func asTyped(command string, columns int) []string {
 	const more = ` \`
-	if columns <= 0 || cli.TextWidth(command) <= columns {
+	if columns <= 0 || terminal.TextWidth(command) <= columns {
 		return []string{command}
 	}
 	var lines []string
@@ -155,7 +156,7 @@ func asTyped(command string, columns int) []string {
 		if i > 0 {
 			flag = "--" + flag
 		}
-		if last := len(lines) - 1; last >= 0 && cli.TextWidth(lines[last]+" "+flag+more) <= columns {
+		if last := len(lines) - 1; last >= 0 && terminal.TextWidth(lines[last]+" "+flag+more) <= columns {
 			lines[last] += " " + flag
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 func offersCommand(a *cli.App) *cobra.Command {
@@ -225,7 +226,7 @@ func entryState(e *client.CatalogEntry) string {
 
 // staleNote says how old an entry is whose seller did not answer.
 func staleNote(e *client.CatalogEntry) string {
-	return "(" + e.Organization + " is unreachable; last seen " + cli.Ago(e.SeenAt, time.Now()) + ")"
+	return "(" + e.Organization + " is unreachable; last seen " + terminal.Ago(e.SeenAt, time.Now()) + ")"
 }
 
 func termsRows(t *cli.Table, terms client.Terms, announced *client.AnnouncedTerms, journal string) {

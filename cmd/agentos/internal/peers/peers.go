@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/carrier"
 )
@@ -83,8 +84,8 @@ peer doesn't respond, the error contains its address and the reason.`,
 				}
 				text := fmt.Sprintf("%s of %s responded at %s in %.2f ms (ready: %s, free slots: %d)",
 					cli.Escape(pong.StackID), cli.Escape(pong.Organization), cli.Escape(carrier.Describe(pong.Address)), pong.TookMS, cli.YesNo(pong.Ready, ""), pong.FreeSlots)
-				if columns := cli.TerminalWidth(a.Out); columns > 0 {
-					text = strings.Join(cli.Wrap(text, columns), "\n")
+				if columns := terminal.Width(a.Out); columns > 0 {
+					text = strings.Join(terminal.Wrap(text, columns), "\n")
 				}
 				_, err = fmt.Fprintln(a.Out, text)
 				return err

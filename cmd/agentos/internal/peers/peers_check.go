@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -97,11 +98,11 @@ func checkPeer(ctx context.Context, c *cli.Conn, name string, o client.CheckOpti
 func printCheck(a *cli.App, r *client.PeeringCheck) error {
 	const indent = "           "
 	var out strings.Builder
-	width := cli.TerminalWidth(a.Out)
+	width := terminal.Width(a.Out)
 	wrapped := func(first, text string) {
 		parts := []string{text}
 		if width > 0 {
-			parts = cli.Wrap(text, max(width-len(indent), 20))
+			parts = terminal.Wrap(text, max(width-len(indent), 20))
 		}
 		out.WriteString(first + strings.Join(parts, "\n"+indent) + "\n")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
 
 // usable says in a word whether runs can go to a peer now.
@@ -89,16 +90,16 @@ func printComparison(a *cli.App, stackIDs []string, rows []pairOf) error {
 	if t.OnTerminal() {
 		names := 0
 		for _, r := range rows {
-			names = max(names, cli.TextWidth(r.name))
+			names = max(names, terminal.TextWidth(r.name))
 		}
 		t.Heads[2], t.Heads[3] = cli.Escape(stackIDs[0]), cli.Escape(stackIDs[1])
-		most = max((cli.TerminalWidth(a.Out)-names-len("differs")-3*len(cli.Gap))/2, 16)
+		most = max((terminal.Width(a.Out)-names-len("differs")-3*len(cli.Gap))/2, 16)
 		widest := 0
 		for i := range rows {
 			r := &rows[i]
 			r.left, r.right = strings.ReplaceAll(r.left, ",", ", "), strings.ReplaceAll(r.right, ",", ", ") // so that long lists can be broken
 			for word := range strings.FieldsSeq(r.left + " " + r.right) {
-				widest = max(widest, cli.TextWidth(word))
+				widest = max(widest, terminal.TextWidth(word))
 			}
 		}
 		if widest > most {
@@ -116,7 +117,7 @@ func compareBelow(a *cli.App, rows []pairOf) error {
 	t := a.NewTable()
 	names := 0
 	for _, r := range rows {
-		names = max(names, cli.TextWidth(r.name))
+		names = max(names, terminal.TextWidth(r.name))
 	}
 	for _, r := range rows {
 		mark, sides := "same", []string{r.left}
@@ -125,7 +126,7 @@ func compareBelow(a *cli.App, rows []pairOf) error {
 		}
 		name := r.name
 		for _, side := range sides {
-			for _, line := range cli.Wrap(strings.Join(strings.Fields(side), " "), cli.TerminalWidth(a.Out)-names-len("differs")-2*len(cli.Gap)) {
+			for _, line := range terminal.Wrap(strings.Join(strings.Fields(side), " "), terminal.Width(a.Out)-names-len("differs")-2*len(cli.Gap)) {
 				t.Row(name, mark, line)
 				name, mark = " ", " "
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runcompare"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -80,7 +81,7 @@ func (s *session) print(agentID string) error {
 				elapsed = fmt.Sprintf("%v -> %v", took(b.ModelMS, b.DurationMS), took(a.ModelMS, a.DurationMS))
 			}
 			if r.Outcome == runcompare.Changed {
-				detail = "now: " + cli.Truncate(cli.ReadableJSON(r.After.Output.Text), 200)
+				detail = "now: " + terminal.Truncate(cli.ReadableJSON(r.After.Output.Text), 200)
 			}
 			t.Row(r.SourceID, strings.ReplaceAll(r.Outcome, "_", " "), cost, elapsed, r.RunID, detail)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/person"
 )
 
@@ -54,7 +55,7 @@ func findCall(ctx context.Context, c *cli.Conn, args []string, needs, command st
 	}
 	for _, v := range page.Items {
 		problem += fmt.Sprintf("\n%s %s\n  "+command,
-			cli.Escape(toolName(v.ToolID)), cli.Truncate(cli.Escape(cli.ReadableJSON(string(v.Input))), 200), cli.Escape(v.RunID), cli.Escape(v.ID))
+			cli.Escape(toolName(v.ToolID)), terminal.Truncate(cli.Escape(cli.ReadableJSON(string(v.Input))), 200), cli.Escape(v.RunID), cli.Escape(v.ID))
 	}
 	return "", "", cli.Fail(cli.ExitUsage, errors.New(problem), "agentos calls list --run "+args[0])
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/person"
 )
@@ -195,7 +196,7 @@ func journalRows(ctx context.Context, t *cli.Table, c *cli.Conn, r *client.Run) 
 		}
 		if p.ToolID != "" && p.Error != nil && !failed[p.ToolID] {
 			failed[p.ToolID] = true
-			t.Row("failed call", strings.TrimPrefix(p.ToolID+": ", "tool."+withheldName+": ")+cli.Truncate(p.Error.Message, 300))
+			t.Row("failed call", strings.TrimPrefix(p.ToolID+": ", "tool."+withheldName+": ")+terminal.Truncate(p.Error.Message, 300))
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
@@ -83,7 +84,7 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		if a.Output == "json" {
 			err = a.PrintJSONLines(json.RawMessage(f.Data))
 		} else {
-			_, err = fmt.Fprintln(a.Out, eventLine(withName(ctx, c, runID, f.Event), cli.TerminalWidth(a.Out)))
+			_, err = fmt.Fprintln(a.Out, eventLine(withName(ctx, c, runID, f.Event), terminal.Width(a.Out)))
 		}
 		if err != nil {
 			return err
@@ -224,8 +225,8 @@ func unrestoredNotice(n int) string {
 func eventLine(e *client.Event, columns int) string {
 	kind := strings.TrimPrefix(e.Type, "agentos.")
 	line, text := fmt.Sprintf("%s  %3d  %-20s  ", cli.TimeOfDay(e.Time), e.Sequence, cli.Escape(kind)), detail(kind, e.Payload)
-	if room := max(columns-cli.TextWidth(line), cli.MinWidth); columns > 0 {
-		text = strings.Join(cli.WrapLines(text, room, 4), "\n"+strings.Repeat(" ", cli.TextWidth(line)))
+	if room := max(columns-terminal.TextWidth(line), terminal.MinWidth); columns > 0 {
+		text = strings.Join(terminal.WrapLines(text, room, 4), "\n"+strings.Repeat(" ", terminal.TextWidth(line)))
 	}
 	return strings.TrimRight(line+text, " ")
 }

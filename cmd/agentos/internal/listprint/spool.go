@@ -1,4 +1,4 @@
-package cli
+package listprint
 
 import (
 	"bytes"
@@ -9,16 +9,19 @@ import (
 	"os"
 )
 
-// spool keeps JSON values that have to be printed later. Beyond heldOutput, they go to a temporary file.
-type spool struct {
+// Spool keeps JSON values that have to be printed later. Beyond Held, they go to a temporary file.
+type Spool struct {
 	file *os.File // the older values; nil while there are few
 	held []byte
 }
 
-func (s *spool) add(values []json.RawMessage) (err error) {
-	s.held, err = AppendLines(s.held, values...)
-	if err != nil || len(s.held) < heldOutput {
-		return err
+// Add keeps further values.
+func (s *Spool) Add(values []json.RawMessage) (err error) {
+	for _, value := range values {
+		s.held = append(append(s.held, value...), '\n')
+	}
+	if len(s.held) < Held {
+		return nil
 	}
 
 	if s.file == nil {
@@ -34,8 +37,8 @@ func (s *spool) add(values []json.RawMessage) (err error) {
 	return err
 }
 
-// each passes the values to use, in order.
-func (s *spool) each(use func(...json.RawMessage) error) error {
+// Each passes the values to use, in order.
+func (s *Spool) Each(use func(...json.RawMessage) error) error {
 	var all io.Reader = bytes.NewReader(s.held)
 	if s.file != nil {
 		if _, err := s.file.Seek(0, io.SeekStart); err != nil {
@@ -59,7 +62,8 @@ func (s *spool) each(use func(...json.RawMessage) error) error {
 	}
 }
 
-func (s *spool) close() {
+// Close removes the file, if there is one.
+func (s *Spool) Close() {
 	if s.file != nil {
 		_ = s.file.Close()
 		_ = os.Remove(s.file.Name()) // some systems don't remove an open file

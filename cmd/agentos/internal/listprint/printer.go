@@ -1,28 +1,30 @@
-package cli
+// Package listprint prints long lists as JSON or YAML, in memory that doesn't grow with their length.
+package listprint
 
 import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"io"
 	"slices"
 )
 
-// heldOutput is how much of a list's output is held back, in bytes. A shorter list is printed whole or
+// Held is how much of a list's output is held back, in bytes. A shorter list is printed whole or
 // not at all, and its table has exact columns.
-const heldOutput = 1 << 20
+const Held = 1 << 20
 
-// ListPrinter prints what PrintJSON would for an object that begins with lists, without holding their items.
+// Printer prints an object that begins with lists, without holding their items.
 // An object that isn't ended is invalid JSON, so that no program mistakes a part for the whole.
-type ListPrinter struct {
-	a *App
+type Printer struct {
+	format func(any) ([]byte, error)
 	// out keeps its first error, which End returns.
 	out    *bufio.Writer
-	syntax listSyntax
+	syntax syntax
 	items  int // of the current list
 }
 
-// listSyntax is how a format writes an object with lists.
-type listSyntax struct {
+// syntax is how a format writes an object with lists.
+type syntax struct {
 	open, beforeName, afterName string
 	// first precedes a list's first item, and next all others. empty and last end a list.
 	first, next, empty, last string
@@ -30,26 +32,34 @@ type listSyntax struct {
 	prefix, suffix string
 }
 
-// NewListPrinter begins an object, and its first list.
-func (a *App) NewListPrinter(name string) *ListPrinter {
-	syntax := listSyntax{
+// Options configure a Printer.
+type Options struct {
+	Out io.Writer
+	// Format returns the text of a whole value, indented by two spaces. YAML says that it isn't JSON.
+	Format func(any) ([]byte, error)
+	YAML   bool
+}
+
+// New begins an object, and its first list.
+func New(o Options, name string) *Printer {
+	s := syntax{
 		open: "{\n", beforeName: `  "`, afterName: `": `,
 		first: "[\n", next: ",\n", empty: "[],\n", last: "\n  ],\n",
 		prefix: "{\n  \"list\": [\n", suffix: "\n  ],\n  \"end\": 0\n}\n",
 	}
-	if a.yaml {
-		syntax = listSyntax{afterName: ":", first: "\n", empty: " []\n", prefix: "list:\n", suffix: "end: 0\n"}
+	if o.YAML {
+		s = syntax{afterName: ":", first: "\n", empty: " []\n", prefix: "list:\n", suffix: "end: 0\n"}
 	}
 
-	p := &ListPrinter{a: a, out: bufio.NewWriterSize(a.Out, heldOutput), syntax: syntax}
-	p.write(syntax.open, syntax.beforeName, name, syntax.afterName)
+	p := &Printer{format: o.Format, out: bufio.NewWriterSize(o.Out, Held), syntax: s}
+	p.write(s.open, s.beforeName, name, s.afterName)
 	return p
 }
 
 // Print adds items to the current list.
-func (p *ListPrinter) Print(items ...json.RawMessage) error {
+func (p *Printer) Print(items ...json.RawMessage) error {
 	for _, item := range items {
-		text, err := p.a.format(json.RawMessage(slices.Concat([]byte(`{"list":[`), item, []byte(`],"end":0}`))))
+		text, err := p.format(json.RawMessage(slices.Concat([]byte(`{"list":[`), item, []byte(`],"end":0}`))))
 		if err != nil {
 			return err
 		}
@@ -69,14 +79,14 @@ func (p *ListPrinter) Print(items ...json.RawMessage) error {
 }
 
 // BeginList ends the current list, and begins another.
-func (p *ListPrinter) BeginList(name string) {
+func (p *Printer) BeginList(name string) {
 	p.endList()
 	p.write(p.syntax.beforeName, name, p.syntax.afterName)
 }
 
 // End ends the current list, and ends the object with the members of rest, which must have at least one.
-func (p *ListPrinter) End(rest any) error {
-	text, err := p.a.format(rest)
+func (p *Printer) End(rest any) error {
+	text, err := p.format(rest)
 	if err != nil {
 		return err
 	}
@@ -86,7 +96,7 @@ func (p *ListPrinter) End(rest any) error {
 	return p.out.Flush()
 }
 
-func (p *ListPrinter) endList() {
+func (p *Printer) endList() {
 	if p.items == 0 {
 		p.write(p.syntax.empty)
 	} else {
@@ -95,7 +105,7 @@ func (p *ListPrinter) endList() {
 	p.items = 0
 }
 
-func (p *ListPrinter) write(texts ...string) {
+func (p *Printer) write(texts ...string) {
 	for _, text := range texts {
 		_, _ = p.out.WriteString(text)
 	}

@@ -1,4 +1,5 @@
-package cli
+// Package terminal measures, cuts and folds the text that commands print for people.
+package terminal
 
 import (
 	"fmt"
@@ -17,8 +18,8 @@ import (
 // widest is how many columns are used at most: longer lines are hard to read.
 const widest = 200
 
-// TerminalWidth returns how many columns may be used on the terminal that w writes to, or 0 if w writes to none.
-func TerminalWidth(w io.Writer) int {
+// Width returns how many columns may be used on the terminal that w writes to, or 0 if w writes to none.
+func Width(w io.Writer) int {
 	f, ok := w.(*os.File)
 	if !ok || !isatty.IsTerminal(f.Fd()) {
 		return 0
@@ -75,8 +76,8 @@ func Truncate(s string, most int) string {
 // MinWidth is the least number of columns that text is fitted to.
 const MinWidth = 20
 
-// unbroken is a space at which Wrap doesn't break a line.
-const unbroken = "\u00a0"
+// Unbroken is a space at which Wrap doesn't break a line.
+const Unbroken = "\u00a0"
 
 // advice matches the clauses that begin with a command, which people copy.
 var advice = regexp.MustCompile(`[;:] agentos [^;]*`)
@@ -88,7 +89,7 @@ func Wrap(s string, most int) []string {
 	most = max(most, MinWidth)
 	s = advice.ReplaceAllStringFunc(s, func(clause string) string {
 		command, rest, more := strings.Cut(clause[2:], ", and ")
-		if command = clause[:2] + strings.ReplaceAll(command, " ", unbroken); more {
+		if command = clause[:2] + strings.ReplaceAll(command, " ", Unbroken); more {
 			command += ", and " + rest
 		}
 		return command
@@ -104,7 +105,7 @@ func Wrap(s string, most int) []string {
 		default:
 			line += " " + word
 		}
-		for TextWidth(line) > most && !strings.Contains(line, unbroken) { // such as a long list without spaces
+		for TextWidth(line) > most && !strings.Contains(line, Unbroken) { // such as a long list without spaces
 			end := breakable(line, most)
 			if end == 0 {
 				break
@@ -114,7 +115,7 @@ func Wrap(s string, most int) []string {
 	}
 	folded = append(folded, line)
 	for i := range folded {
-		folded[i] = strings.TrimRight(strings.ReplaceAll(folded[i], unbroken, " "), " ")
+		folded[i] = strings.TrimRight(strings.ReplaceAll(folded[i], Unbroken, " "), " ")
 	}
 	return folded
 }
@@ -141,7 +142,7 @@ func breakable(s string, most int) int {
 
 // WrapLines is Wrap for a text of which so many lines are enough.
 func WrapLines(s string, most, lines int) (folded []string) {
-	s = strings.ReplaceAll(s, unbroken, " ") // as Wrap writes it
+	s = strings.ReplaceAll(s, Unbroken, " ") // as Wrap writes it
 	for range lines - 1 {
 		line := Wrap(s, most)[0]
 		if TextWidth(line) > most || len(line) == len(s) {
