@@ -69,7 +69,7 @@ func (n *Node) openMemory() {
 		DefaultScreen: n.screenOldValues,
 		OnDemand:      tool.IsRunMemory,
 		IndexDir:      n.dir.SearchIndex(),
-		CheckDisk:     w.store.CheckDisk,
+		CheckDisk:     n.checkIndexRoom,
 		Logger:        n.log.Named("memory"),
 	})
 	n.openedMemory.Store(w.memory)

@@ -158,6 +158,22 @@ func (n *Node) checkBackupRoom(directory string, size int64) error {
 		"write backups to another disk", directory, size)
 }
 
+// checkIndexRoom stops the search index before its files would take the disk below its floor.
+func (n *Node) checkIndexRoom() error {
+	const margin = 64 << 20 // more than the files that are written at once
+
+	if n.w.replica == nil { // a simulation
+		return n.w.store.CheckDisk()
+	}
+
+	free := int64(n.w.replica.DiskFree()) // 0 if it is unknown
+	if free > 0 && free < n.w.replica.DiskFloor()+margin {
+		return fmt.Errorf("only %d bytes of the disk are free, which is too near --disk-floor", free)
+	}
+
+	return n.w.store.CheckDisk()
+}
+
 func sameDevice(a, b string) bool {
 	first, err := os.Stat(a)
 	if err != nil {

@@ -2,7 +2,6 @@ package memory
 
 import (
 	"path"
-	"strconv"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
@@ -108,7 +107,7 @@ func (indexSource) Document(r storage.Reader, prefix, key string, raw []byte) (*
 
 	members := membersOf(rec.metadata)
 	d := &fulltext.Document{Tags: tagTerms(metadataTags(members)), Vector: decodeVector(vector)}
-	d.Tags = append(d.Tags, modelTag(modelOf(vector), len(d.Vector)))
+	d.Tags = append(d.Tags, meaning{d.Vector, modelOf(vector)}.tag())
 	if family == connectedFamily {
 		return d, nil
 	}
@@ -121,9 +120,4 @@ func (indexSource) Document(r storage.Reader, prefix, key string, raw []byte) (*
 	})
 
 	return d, nil
-}
-
-// modelTag is the tag of the documents whose vectors can be compared with each other.
-func modelTag(model string, dimensions int) fulltext.Term {
-	return fulltext.NewTerm('m', strconv.Itoa(dimensions)+" "+model)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
+	"github.com/nexixai/agentos/agent/memory/internal/index"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
@@ -110,12 +111,7 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 		f.used = f.builtin.model
 	}
 
-	prefixes := []string{itemKey(by.TenantID, namespace, "")}
-	if f.connected.vector != nil {
-		prefixes = append(prefixes, connectedKey(place{by.TenantID, namespace, ""}))
-	}
-
-	err = s.indexes.Read(ctx, r, prefixes, func(v storage.Snapshot, indexes [][]*fulltext.Segment) error {
+	err = s.indexes.Read(ctx, f.request(r), func(v storage.Snapshot, indexes [][]*fulltext.Segment) error {
 		f.r = v
 		f.values = fulltext.Search{Segments: indexes[0], Tags: tagTerms(f.filters)}
 		if f.connected.vector != nil {
@@ -136,6 +132,17 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 		return nil, index, err
 	}
 	return found, index, nil
+}
+
+// request returns what the search needs of the indexes.
+func (f *finder) request(r storage.Read) index.Request {
+	prefixes := []string{itemKey(f.tenantID, f.namespace, "")}
+	if f.connected.vector != nil {
+		prefixes = append(prefixes, connectedKey(place{f.tenantID, f.namespace, ""}))
+	}
+	tags := append(tagTerms(f.filters), f.builtin.tag(), f.connected.tag())
+
+	return index.Request{Read: r, Prefixes: prefixes, Terms: fulltext.Terms(f.q.Query, tags...)}
 }
 
 // rank returns the hits, the best first.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"golang.org/x/text/unicode/norm"
@@ -20,6 +21,11 @@ import (
 type meaning struct {
 	vector []float32
 	model  string
+}
+
+// tag returns the tag of the documents whose vectors can be compared with m.
+func (m meaning) tag() fulltext.Term {
+	return fulltext.NewTerm('m', strconv.Itoa(len(m.vector))+" "+m.model)
 }
 
 // queryTimeout is how long a search waits for the connected model. A model server may be silent for minutes, and the built-in model is there.
@@ -138,7 +144,7 @@ func (f *finder) allEmbedded() (bool, error) {
 
 // withModel narrows a search to the items whose vectors can be compared with the query's.
 func withModel(search fulltext.Search, query meaning) fulltext.Search {
-	search.Tags = append(slices.Clone(search.Tags), modelTag(query.model, len(query.vector)))
+	search.Tags = append(slices.Clone(search.Tags), query.tag())
 	return search
 }
 

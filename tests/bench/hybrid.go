@@ -23,6 +23,7 @@ func (b *bench) hybrid() {
 			texts[strconv.Itoa(i)] = english.text(20)
 		}
 		c := b.newCollection(texts, english.split)
+		c.put(texts)
 
 		measure := func() (costs []float64) {
 			c.cost("hybrid", english.text(3))

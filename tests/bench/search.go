@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"net/http/httptest"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
@@ -23,26 +25,53 @@ type collection struct {
 	b        *bench
 	database string
 	split    func(string) []string // into SQLite's tokens
-	loadTime time.Duration
 }
 
+// newCollection puts the texts into SQLite. The caller gives them to the node, with load or put.
 func (b *bench) newCollection(texts map[string]string, split func(string) []string) *collection {
 	node := b.newSubject("", 1, "--memory-limit=1GiB")
 	c := &collection{subject: node, b: b, database: filepath.Join(b.stage.TempDir(), "fts.db"), split: split}
-	dir, script := b.stage.TempDir(), []string{"create virtual table d using fts5(id unindexed, text, tokenize=porter); begin;"}
+
+	script := []string{"create virtual table d using fts5(id unindexed, text, tokenize=porter); begin;"}
 	for id, text := range texts {
-		b.check(os.WriteFile(filepath.Join(dir, id+".txt"), []byte(text), 0o600))
 		script = append(script, fmt.Sprintf("insert into d values('%s', '%s');", id, strings.Join(split(text), " ")))
 	}
 	c.sqlite(append(script, "commit; insert into d(d) values('optimize');")...)
-	key, began := filepath.Join(b.stage.TempDir(), "key"), time.Now()
+
+	return c
+}
+
+// load stores each text as a file with `memory load`.
+func (c *collection) load(texts map[string]string) {
+	b := c.b
+	dir := b.stage.TempDir()
+	for id, text := range texts {
+		b.check(os.WriteFile(filepath.Join(dir, id+".txt"), []byte(text), 0o600))
+	}
+
+	key := filepath.Join(b.stage.TempDir(), "key")
 	b.check(os.WriteFile(key, []byte(c.tenant.Key), 0o600))
 	env := []string{"AGENTOS_API_URL=" + c.Nodes[0].URL(), "AGENTOS_KEY_FILE=" + key}
-	if out := harness.Command(b.stage, 30*time.Minute, dir, env, b.binaryOf(""), "memory", "load", "kb", "."); out.Code != 0 {
+	if out := harness.Command(b.stage, 10*time.Minute, dir, env, b.binaryOf(""), "memory", "load", "kb", "."); out.Code != 0 {
 		b.stage.Fatalf("memory load: %+v", out)
 	}
-	c.loadTime = time.Since(began)
-	return c
+}
+
+// put stores each text as one passage, over many connections.
+func (c *collection) put(texts map[string]string) {
+	var clients sync.WaitGroup
+	for ids := range slices.Chunk(slices.Collect(maps.Keys(texts)), len(texts)/64+1) {
+		clients.Go(func() {
+			client := c.Nodes[0].Client(c.tenant.Key)
+			defer client.Close()
+
+			for _, id := range ids {
+				passage := harness.JSON(`{"value":%q,"metadata":{"source":"%s.txt"}}`, texts[id], id)
+				client.Want(c.b.stage, 201, "PUT", "/v1/memory/kb/"+id, passage)
+			}
+		})
+	}
+	clients.Wait()
 }
 
 // sqlite runs statements in one process, and returns its output and its CPU time in ms.
@@ -88,7 +117,7 @@ func (c *collection) awaitIdle() {
 	}
 }
 
-// search measures the cost of loading and searching at two sizes.
+// search measures the cost of indexing and searching at two sizes.
 func (b *bench) search() {
 	languages := b.languages()
 
@@ -112,15 +141,17 @@ func (b *bench) measureWords(l language, size int) (c *collection, name string) 
 	}
 
 	c = b.newCollection(texts, l.split)
+	c.put(texts)
 	c.awaitIdle()
-	b.table.add(name+"load", "s", []float64{c.loadTime.Seconds()}, nil, "")
-	b.table.add(name+"CPU of the node for the load and the index", "s", []float64{c.cpu() / 1000}, nil, "")
 	b.table.add(name+"size of the index", "MiB", []float64{c.indexSize()}, nil, "")
+
+	b.table.add(name+"CPU to rebuild the index", "s", []float64{c.rebuild(l.text(6)) / 1000}, nil, "")
 
 	sixWords := func() string { return l.text(6) }
 	c.compare(name+"CPU, keyword, 6 words", "keyword", sixWords)
 	c.compare(name+"CPU, hybrid, no match", "hybrid", l.unknown)
 	c.measureRestart(name, sixWords)
+	b.table.flush(os.Stdout)
 
 	return c, name
 }
@@ -139,6 +170,24 @@ func (c *collection) indexSize() (size float64) {
 	}
 
 	return size
+}
+
+// rebuild deletes the index, and returns the CPU time in ms with which a search has it built again.
+func (c *collection) rebuild(query string) float64 {
+	before := c.cpu()
+	c.b.check(os.RemoveAll(c.indexDir()))
+
+	var a harness.Answer
+	answered := func() bool {
+		a = c.tenant.Do(c.b.stage, "POST", "/v1/memory/kb:search", harness.JSON(`{"query":%q}`, query))
+		return a.Status != 503
+	}
+	if !harness.Poll(10*time.Minute, time.Second, answered) || a.Status != 200 {
+		c.b.stage.Fatalf("got %d %.200s, want results", a.Status, a.Body)
+	}
+	c.awaitIdle()
+
+	return c.cpu() - before
 }
 
 // compare measures the CPU time of the same queries in the node and in SQLite, without its start.
@@ -226,6 +275,7 @@ func (c *collection) finish(name string) {
 	c.b.check(err)
 
 	c.b.table.add(name+"peak resident memory", "MiB", []float64{float64(peak) / (1 << 20)}, nil, "")
+	c.b.table.flush(os.Stdout)
 	c.Nodes[0].Kill(c.b.stage)
 }
 
@@ -240,6 +290,7 @@ func (b *bench) ranking() {
 		texts[d.ID] = d.Text
 	}
 	c, queries := b.newCollection(texts, splitWords), b.readCranfield("queries.jsonl")
+	c.load(texts)
 	c.tenant.Want(b.stage, 201, "PUT", "/v1/tools/tool.kb", `{"tool":{"kind":"search","config":{"namespace":"kb","limit":20}}}`)
 	c.tenant.Want(b.stage, 201, "PUT", "/v1/agents/agt_kb", `{"agent":{"only_tool":"tool.kb"}}`)
 	source := regexp.MustCompile(`"source":"([^"]+)\.txt"`)

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -92,4 +93,49 @@ func TestSearchIndex_Files(t *testing.T) {
 		}
 		wantFound(n, seller, "handbook")
 	}
+}
+
+// TestSearchIndex_NoSpace gives the index too little space. The node goes on, its searches are complete,
+// and it writes the index once there is room.
+func TestSearchIndex_NoSpace(t *testing.T) {
+	t.Parallel()
+	if !harness.InNamespace(t, suite.Binary(t), 5*time.Minute) {
+		return
+	}
+	c := harness.NewCluster(t, suite.Binary(t), &starter, 1)
+	n := c.Nodes[0]
+	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
+
+	dir := filepath.Join(n.DataDir, "search")
+	harness.MountMemory(t, dir, "64k")
+	ballast := filepath.Join(dir, "ballast")
+	if err := os.WriteFile(ballast, make([]byte, 60<<10), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for i := range 20 {
+		tn.Want(t, 201, "PUT", fmt.Sprint("/v1/memory/notes/", i), object{"value": strings.Repeat("a walrus ", 100)})
+	}
+	wantAll := func() {
+		t.Helper()
+		a := tn.Want(t, 200, "POST", "/v1/memory/notes:search", `{"query":"walrus"}`)
+		if a.At("results.19") == nil {
+			t.Errorf("got %.200s, want 20 results", a.Body)
+		}
+	}
+
+	wantAll()
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(n.Output(), "no space left") }) {
+		t.Fatalf("got no failed write in the log:\n%s", n.Output())
+	}
+	tn.Want(t, 201, "PUT", "/v1/memory/notes/more", `{"value":1}`)
+	wantAll()
+
+	if err := os.Remove(ballast); err != nil {
+		t.Fatal(err)
+	}
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return bytes.Contains(indexFiles(n), []byte("/notes/")) }) {
+		t.Error("got no index file after space was freed")
+	}
+	wantAll()
 }

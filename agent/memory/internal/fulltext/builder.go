@@ -23,6 +23,9 @@ type Document struct {
 
 // Builder makes a segment in memory. The zero value is empty. It is not safe for concurrent use.
 type Builder struct {
+	// Only, unless it is nil, has the only terms that the segment will be searched for.
+	Only map[Term]bool
+
 	analyzer Analyzer
 	postings map[Term]*postings
 	keys     []string // by id, like the next four
@@ -54,6 +57,10 @@ func (b *Builder) Add(d Document) {
 
 	id := len(b.keys)
 	post := func(t Term, _ float64) {
+		if b.Only != nil && !b.Only[t] {
+			return
+		}
+
 		p := b.postings[t]
 		if p == nil {
 			p = new(postings)

@@ -43,6 +43,19 @@ func termsOf(query string) (terms []queryTerm) {
 	return terms
 }
 
+// Terms returns the terms that the searches for a query with some tags look up.
+func Terms(query string, tags ...Term) map[Term]bool {
+	terms := map[Term]bool{}
+	for _, t := range termsOf(query) {
+		terms[t.term] = true
+	}
+	for _, tag := range tags {
+		terms[tag] = true
+	}
+
+	return terms
+}
+
 // each reads the segments one after the other, so that a search has at most one file open.
 func (s Search) each(ctx context.Context, visit func(segment int, r *reader) error) error {
 	for i, segment := range s.Segments {

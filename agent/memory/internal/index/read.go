@@ -12,6 +12,14 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
+// Request says what a search needs.
+type Request struct {
+	Read     storage.Read
+	Prefixes []string
+	// Terms has all terms that it looks up. Of pending records, only those take memory.
+	Terms map[fulltext.Term]bool
+}
+
 // ReadFunc gets a snapshot and, for each prefix, segments that have exactly the snapshot's documents.
 type ReadFunc func(r storage.Snapshot, indexes [][]*fulltext.Segment) error
 
@@ -21,17 +29,17 @@ var errMoved = errors.New("the index has moved on")
 // Read calls read with a state that is as recent as r requires. It waits while an index is far behind,
 // and returns fault.Unavailable if that takes too long. If read fails because of a damaged file, the
 // file is built again and read is repeated. Calls don't wait for each other.
-func (s *Set) Read(ctx context.Context, r storage.Read, prefixes []string, read ReadFunc) error {
-	if err := s.o.Store.View(ctx, r, func(storage.Snapshot) error { return nil }); err != nil {
+func (s *Set) Read(ctx context.Context, r Request, read ReadFunc) error {
+	if err := s.o.Store.View(ctx, r.Read, func(storage.Snapshot) error { return nil }); err != nil {
 		return err
 	}
 
-	q := search{set: s, allowed: s.o.Limits.Recent, deadline: time.Now().Add(s.o.Limits.Wait)}
+	q := search{set: s, terms: r.Terms, allowed: s.o.Limits.Recent, deadline: time.Now().Add(s.o.Limits.Wait)}
 	if err := q.wait(ctx, s.loaded); err != nil {
 		return err
 	}
 
-	q.begin(prefixes)
+	q.begin(r.Prefixes)
 	defer q.end()
 
 	for {
@@ -62,6 +70,7 @@ func errBehind() error {
 // search is one call of Read.
 type search struct {
 	set       *Set
+	terms     map[fulltext.Term]bool
 	indexes   []*index
 	revisions []uint64 // of the indexes, when they were last found ready
 	allowed   int      // pending bytes of each
@@ -176,7 +185,7 @@ func (q *search) read(ctx context.Context, read ReadFunc) error {
 				return err
 			}
 
-			var recent fulltext.Builder
+			recent := fulltext.Builder{Only: q.terms}
 			for _, key := range pending[i] {
 				if err := x.add(&recent, r, key); err != nil {
 					return err
