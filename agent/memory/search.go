@@ -199,7 +199,7 @@ func (f *finder) hybrid() ([]hit, error) {
 	if err != nil {
 		return nil, err
 	}
-	near, err := f.byConnected(pool)
+	near, err := f.nearestConnected(pool)
 	if err != nil {
 		return nil, err
 	}

@@ -110,21 +110,57 @@ func (f *finder) byMeaning(limit int) ([]hit, error) {
 	return top.Hits, nil
 }
 
-// byConnected ranks the items that have a vector of the connected model, by cosine similarity. The search
-// is exact, not approximate.
-func (f *finder) byConnected(limit int) ([]hit, error) {
+// usesConnected reports whether any item has a vector of the connected model, and notes that in f.used.
+func (f *finder) usesConnected() (bool, error) {
 	if f.connected.vector == nil {
-		return nil, nil
+		return false, nil
 	}
 
 	unfiltered := fulltext.Search{Segments: f.embedded.Segments}
 	embedded, err := withModel(unfiltered, f.connected).Count(f.ctx)
-	if err != nil || embedded == 0 {
+	if embedded > 0 {
+		f.used = f.connected.model
+	}
+
+	return embedded > 0, err
+}
+
+// byConnected ranks the items that have a vector of the connected model, by exact cosine similarity.
+func (f *finder) byConnected(limit int) ([]hit, error) {
+	if ok, err := f.usesConnected(); err != nil || !ok {
 		return nil, err
 	}
-	f.used = f.connected.model
 
 	return withModel(f.embedded, f.connected).ByVector(f.ctx, f.connected.vector, limit, f.connectedScore)
+}
+
+// nearestConnected is byConnected for a fusion. Only the first hits are put into their exact order, because
+// neighbours further down get almost equal shares.
+func (f *finder) nearestConnected(limit int) ([]hit, error) {
+	if ok, err := f.usesConnected(); err != nil || !ok {
+		return nil, err
+	}
+	near, err := withModel(f.embedded, f.connected).ByEstimate(f.ctx, f.connected.vector, limit)
+	if err != nil {
+		return nil, err
+	}
+
+	first := fulltext.Top{Limit: limit}
+	exact := min(len(near), limit/4)
+	for exact < len(near) && near[exact].Score == near[exact-1].Score { // equal vectors must keep equal scores
+		exact++
+	}
+	for _, h := range near[:exact] {
+		score, ok, err := f.connectedScore(h.Key)
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			first.Add(hit{Key: h.Key, Score: score})
+		}
+	}
+
+	return append(first.Hits, near[exact:]...), nil
 }
 
 // allEmbedded reports whether each item that passes the filters has a vector of the connected model.

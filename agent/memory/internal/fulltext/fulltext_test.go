@@ -129,6 +129,16 @@ func TestSearch_ByVector(t *testing.T) {
 		if err != nil || !slices.Equal(got, want.Hits) {
 			r.Fatalf("got %v (%v), want %v", got, err, want.Hits)
 		}
+		estimated, err := all.ByEstimate(t.Context(), query, want.Limit)
+		if err != nil || len(estimated) != len(want.Hits) {
+			r.Fatalf("got the estimates %v (%v), want about %v", estimated, err, want.Hits)
+		}
+		for rank, h := range estimated {
+			if best := want.Hits[rank].Score; max(math.Abs(h.Score-best), best-scores[h.Key]) > 0.02 {
+				r.Fatalf("got the estimates %v, want about %v", estimated, want.Hits)
+			}
+		}
+
 		if dimensions == 64 && spread == 1000 && exact > 40 {
 			r.Fatalf("got %d exact scores of 300, want at most 40", exact)
 		}

@@ -93,27 +93,23 @@ func (p *probe) dot(components []byte) int64 {
 	return (sum+1<<31)>>32 - p.offset // the lower half may be negative
 }
 
-// bounds returns the least and the most that the cosine with a quantised vector's original can be.
-func (p *probe) bounds(entry []byte) (least, most float64) {
+// estimate returns the cosine with a quantised vector, and how far that with its original can differ.
+func (p *probe) estimate(entry []byte) (cosine, slack float64) {
 	step := float64(math.Float32frombits(binary.LittleEndian.Uint32(entry)))
 	distance := float64(math.Float32frombits(binary.LittleEndian.Uint32(entry[4:])))
 
-	estimate := float64(p.dot(entry[vectorHead:])) * step * p.step
-	slack := distance + p.distance*(1+distance) + floatError
+	cosine = float64(p.dot(entry[vectorHead:])) * step * p.step
+	slack = distance + p.distance*(1+distance) + floatError
 
-	return estimate - slack, estimate + slack
+	return cosine, slack
 }
 
-// ByVector returns the documents with the highest cosine similarity to a unit vector. The tags must
-// select documents whose vectors are comparable with it. The quantised vectors only rule documents out;
-// cosine gives the scores of the others, so the result is exact.
-func (s Search) ByVector(
-	ctx context.Context, vector []float32, limit int, cosine func(key string) (score float64, ok bool, err error),
-) ([]Hit, error) {
+// estimates visits the estimated cosine of each document with a unit vector. The tags must select
+// documents whose vectors are comparable with it.
+func (s Search) estimates(ctx context.Context, vector []float32, visit func(segment, id int, cosine, slack float64)) error {
 	query := newProbe(vector)
-	list := newShortlist(limit)
 
-	err := s.each(ctx, func(segment int, r *reader) error {
+	return s.each(ctx, func(segment int, r *reader) error {
 		passes, err := r.tagged(s.Tags)
 		if err != nil {
 			return err
@@ -121,10 +117,34 @@ func (s Search) ByVector(
 
 		return r.entries(rowVectors, passes, func(id int, entry []byte) {
 			if len(entry) == vectorHead+len(query.pairs)*wordBytes {
-				least, most := query.bounds(entry)
-				list.add(candidate{segment, id, least, most})
+				cosine, slack := query.estimate(entry)
+				visit(segment, id, cosine, slack)
 			}
 		})
+	})
+}
+
+// ByEstimate returns the documents whose quantised vectors are the nearest to a unit vector.
+func (s Search) ByEstimate(ctx context.Context, vector []float32, limit int) ([]Hit, error) {
+	list := newShortlist(limit)
+	err := s.estimates(ctx, vector, func(segment, id int, cosine, _ float64) {
+		list.add(candidate{segment, id, cosine, cosine})
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	return list.best(s.Segments)
+}
+
+// ByVector returns the documents with the highest cosine similarity to a unit vector. The quantised vectors
+// only rule documents out; cosine gives the scores of the others, so the result is exact.
+func (s Search) ByVector(
+	ctx context.Context, vector []float32, limit int, cosine func(key string) (score float64, ok bool, err error),
+) ([]Hit, error) {
+	list := newShortlist(limit)
+	err := s.estimates(ctx, vector, func(segment, id int, cosine, slack float64) {
+		list.add(candidate{segment, id, cosine - slack, cosine + slack})
 	})
 	if err != nil {
 		return nil, err
