@@ -36,7 +36,7 @@ func (n *Node) admit(who trust.ID, leaf *x509.Certificate) error {
 	hash, err := cluster.KeyHash(pub)
 	if err == nil && !m.HasKey(hash) {
 		err = fault.New(fault.Forbidden,
-			"The certificate of node %s was rejected: another machine has replaced that node.", who.Name)
+			"The certificate of node %s was rejected: another machine has replaced that node, or the node has replaced its key.", who.Name)
 	}
 	return err
 }

@@ -41,7 +41,9 @@ type Simulation struct {
 	Cluster     registry.Cluster
 	Credentials *trust.Credentials
 	Seal        *trust.SealKey
-	Gossip      func() []gossip.Member
+	// LaterSeals are the keys that were made to replace Seal.
+	LaterSeals []trust.SealKey
+	Gossip     func() []gossip.Member
 	// Outside takes the requests to tools and webhooks.
 	Outside webhook.Client
 	// Transport takes the requests to model backends and to the collector of traces.
@@ -88,6 +90,9 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 		c.membership = new(cluster.Membership) // the test makes no calls about the cluster
 		c.members.Store(registry.NewMemberCache(w.store, n.log))
 		n.down.close("member list", c.members.Load().Close)
+		for _, key := range s.LaterSeals {
+			c.credentials.seal.Add(key)
+		}
 		c.peerings = registry.NewPeeringCache(w.store, n.log)
 		n.down.close("peerings", c.peerings.Close)
 		c.caughtUp.Store(true)
@@ -165,6 +170,40 @@ func (s *Simulated) Renew(ctx context.Context, record registry.Cluster) error {
 		return err
 	}
 	return s.n.preventRepetitions(ctx)
+}
+
+// AnnounceSealKey announces the key that is to replace the cluster's seal key.
+func (s *Simulated) AnnounceSealKey(ctx context.Context, key trust.SealKey) error {
+	keys, ring := s.n.sealKeys(), s.n.cluster.credentials.seal
+	entry, err := ring.Successor(keys, key)
+	if err != nil {
+		return err
+	}
+
+	active, _ := ring.Active()
+	args := registry.SealKeyAnnouncement{Entry: entry, Active: active.Fingerprint(), Latest: keys.Latest(), By: tenancy.By{Principal: "operator"}}
+	_, _, err = s.n.w.commands.members.AnnounceSealKey.Do(ctx, s.n.w.store, "", args)
+	return err
+}
+
+// AddSealKey does what a reload does after the node's source has got a new seal key.
+func (s *Simulated) AddSealKey(key trust.SealKey) { s.n.cluster.credentials.seal.Add(key) }
+
+// SwitchSealKey prepares all members for the announced key, and activates that key.
+func (s *Simulated) SwitchSealKey(ctx context.Context) error {
+	w := &s.n.w
+	generation := s.n.sealKeys().Latest()
+	by := tenancy.By{Principal: "operator"}
+
+	for _, m := range s.n.cluster.members.Load().Members() {
+		next := registry.NodeKeyChange{StackID: m.StackID, ServerID: m.ServerID, PublicKey: "next", Generation: generation, By: by}
+		if _, _, err := w.commands.members.PrepareNodeKey.Do(ctx, w.store, "", next); err != nil {
+			return err
+		}
+	}
+
+	_, _, err := w.commands.members.SwitchSealKey.Do(ctx, w.store, "", registry.SealKeySwitch{Generation: generation, By: by})
+	return err
 }
 
 // Serve starts the workers, and the federation listener with its handler wrapped in tap.

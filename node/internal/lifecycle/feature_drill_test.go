@@ -97,7 +97,7 @@ func runDrill(w *world) {
 			Build: node.Build{Version: "1.0.0"}, Network: network, Logger: zap.NewNop(), OTLPEndpoint: w.plan.collector,
 			Drill: node.DrillOptions{Enabled: true},
 		},
-		Store: member, Cluster: o.record, Credentials: o.ca.Node(o.stackID(0)), Seal: o.seal,
+		Store: member, Cluster: o.record, Credentials: o.ca.Node(o.stackID(0)), Seal: o.seal, LaterSeals: o.laterSeals,
 		Gossip: o.gossip, Transport: network, Federation: newPipeListener(), Bucket: &new(org).bucket,
 	}
 	simulation.Cluster.ID, simulation.Cluster.StoreEpoch = "clu_drill", "epoch_drill"

@@ -36,6 +36,7 @@ type org struct {
 	store        *sharedStore
 	ca           trusttest.Org
 	seal         *trust.SealKey
+	laterSeals   []trust.SealKey // the keys that were made to replace seal
 	record       registry.Cluster
 	nodes        []atomic.Pointer[process] // the latest process of each node
 	uplink       atomic.Pointer[uplink]
@@ -138,7 +139,7 @@ func (o *org) assemble(i int) *process {
 			Build: node.Build{Version: "1.0.0"}, Network: p, Logger: zap.New(zapcore.NewTee(core, o.logTap())),
 			OTLPEndpoint: o.w.plan.collector, OTLPContent: o.w.plan.tracedContent,
 		},
-		Store: p.store, Cluster: o.record, Credentials: o.ca.Node(o.stackID(i)), Seal: o.seal,
+		Store: p.store, Cluster: o.record, Credentials: o.ca.Node(o.stackID(i)), Seal: o.seal, LaterSeals: o.laterSeals,
 		Gossip: o.gossip, Outside: p, Transport: p, Federation: p.listener, Bucket: &o.bucket,
 	}
 	if o.index == 0 {

@@ -168,7 +168,7 @@ func TestRekey_Kills(t *testing.T) {
 		w.wantSettled(dir)
 	}
 
-	a.run(fmt.Sprintf("test $(agentos cluster status --secrets | grep -c 'webhook .* yes ') = %d", rounds))
+	a.run(fmt.Sprintf("test $(agentos cluster status --secrets | grep -c 'webhook .* true ') = %d", rounds))
 }
 
 // leader returns the member that leads.

@@ -96,7 +96,7 @@ func (w *traders) wantForwarding() {
 // TestHowTo_RecoverFromLeak follows the section of certificates.md under load, after a copy was made of
 // every machine. No run fails, no node restarts, and afterwards nothing in the copies is accepted.
 //
-// Requirements: N7.
+// Requirements: N7, T1.
 func TestHowTo_RecoverFromLeak(t *testing.T) {
 	t.Parallel()
 	w := newTraders(t)
