@@ -47,6 +47,8 @@ type call struct {
 	catchingUp bool
 	// waitDeferred says that the wait for acknowledged changes is left to the handler.
 	waitDeferred bool
+	// excused is the error of a wait in spite of which the route's rule has admitted the request.
+	excused error
 	// waited is set once a JSON-RPC message has waited for the cluster's changes.
 	waited *outerWait
 	// userID is the user for whom the call is made: a tenant member itself, or else whom the headers name, or "".

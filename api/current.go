@@ -135,6 +135,7 @@ func (c *call) excuse(rule waitRule, err error) error {
 
 	blockedLeader := rule == unlessBlocked && c.s.o.Store.Status().Role == storage.Leader
 	if blockedLeader || isDiskFull(err) {
+		c.excused = err
 		return nil
 	}
 

@@ -62,7 +62,7 @@ func servedIfOutdated(r api.Route, service string) bool {
 		return true
 	}
 
-	takesAway := r.Method == "DELETE" || hasSuffix(r, ":cancel", ":disable", ":suspend")
+	takesAway := r.Method == "DELETE" || hasSuffix(r, ":cancel", ":disable", ":suspend", ":batch") // whose handler refuses puts
 	return takesAway && service == "disk"
 }
 
@@ -208,4 +208,18 @@ func dryRunWithoutLeader(t *testing.T) {
 	if got := w.want(200, create(true)).Header.Get("X-AgentOS-Stale"); got != "true" {
 		t.Errorf("got X-AgentOS-Stale %q for the dry run, want true", got)
 	}
+}
+
+// A member whose disk is full may have missed a revocation, so it lets a batch delete, but not put.
+func TestCurrent_BatchOnFullDisk(t *testing.T) {
+	replica := new(countingReplica)
+	w := newWorld(t, func(o *api.Options) { o.Replica = replica })
+	key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
+	replica.service = "disk"
+
+	batch := func(changes string) request {
+		return request{method: "POST", path: "/v1/memory/notes:batch", key: key, body: `{"changes":[` + changes + `]}`}
+	}
+	w.want(200, batch(`{"key":"k","delete":true}`))
+	w.refuse(503, "dependency_unavailable", batch(`{"key":"k","delete":true},{"key":"other","value":1}`))
 }

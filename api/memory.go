@@ -88,6 +88,21 @@ func (c *call) deleteMemory() error {
 	return c.noContent(c.s.o.Memory.Delete(c.ctx(), c.actor(), c.param("ns"), c.param("key")))
 }
 
+func (c *call) batchMemory() error {
+	var body struct {
+		Changes []memory.Change `json:"changes"`
+	}
+	if err := c.body(&body); err != nil {
+		return err
+	}
+	if c.excused != nil && memory.Puts(body.Changes) { // only a deletion may be authorised by outdated data
+		return c.excused
+	}
+
+	applied, index, err := c.s.o.Memory.Batch(c.ctx(), c.actor(), c.param("ns"), body.Changes)
+	return c.result(index, err, http.StatusOK, member{"applied", applied})
+}
+
 func (c *call) searchMemory() error {
 	read, err := c.read()
 	if err != nil {

@@ -145,6 +145,7 @@ var apiRoutes = []Route{
 	at("GET", "/v1/memory/{ns}/{key}", tenancy.MemoryRead, (*call).getMemory),
 	at("PUT", "/v1/memory/{ns}/{key}", tenancy.MemoryWrite, (*call).putMemory),
 	at("DELETE", "/v1/memory/{ns}/{key}", tenancy.MemoryWrite, (*call).deleteMemory),
+	at("POST", "/v1/memory/{ns}:batch", tenancy.MemoryWrite, (*call).batchMemory).waits(unlessDiskFull),
 	at("POST", "/v1/memory/{ns}:search", tenancy.MemoryRead, (*call).searchMemory).waits(ifPossible),
 
 	invoke("/v1/chat/completions", true, (*call).chatCompletions).members(ownership.Filtered),

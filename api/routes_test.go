@@ -156,6 +156,7 @@ var samples = map[string]sample{
 	"DELETE /v1/memory/{ns}/{key}":                      {status: 204, viewer: closed, foreign: "key"},
 	"DELETE /v1/policy/rulesets/{policy_id}":            {status: 204, viewer: closed, foreign: "policy_id"},
 	"GET /v1/memory/{ns}":                               {status: 200, viewer: closed},
+	"POST /v1/memory/{ns}:batch":                        {status: 200, viewer: closed, body: `{"changes":[{"key":"k","value":1}]}`},
 	"GET /v1/memory/{ns}:status":                        {status: 200, viewer: closed},
 	"POST /v1/memory/{ns}:search":                       {status: 200, viewer: closed, body: `{"query":"note"}`},
 	"POST /v1/chat/completions":                         {status: 200, viewer: closed, body: chat},

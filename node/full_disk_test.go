@@ -17,6 +17,7 @@ func TestEssential(t *testing.T) {
 	}
 	for kind, want := range map[string]bool{
 		"file.delete": true, "memory.delete": true, "response.delete": true, "run.expire": true, "tenancy.key.revoke": true,
+		"memory.batch.delete": true, "memory.batch": false,
 		"backup.target.run": true, "cluster.join": true,
 		"tenancy.tenant.erase": true, "run.erase": true,
 		"feed.open": true, "feed.configure": true, "feed.restart": true, "feed.copied": true, "feed.resolve": true,

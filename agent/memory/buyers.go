@@ -79,10 +79,12 @@ func (a *putArgs) recordPut(tx storage.Tx) error {
 // principal of the trust domain. Otherwise it returns "".
 func WrittenBy(auditRecord []byte, domain string) (namespace string) {
 	var r tenancy.AuditRecord
-	if !bytes.Contains(auditRecord, []byte(putAction)) || json.Unmarshal(auditRecord, &r) != nil {
+	if !bytes.Contains(auditRecord, []byte(`"memory.`)) || json.Unmarshal(auditRecord, &r) != nil {
 		return ""
 	}
-	if r.Action != putAction || r.Outcome != "ok" || !strings.HasSuffix(r.Principal, "@"+domain) {
+
+	writes := r.Action == putAction || r.Action == batchAction
+	if !writes || r.Outcome != "ok" || !strings.HasSuffix(r.Principal, "@"+domain) {
 		return ""
 	}
 

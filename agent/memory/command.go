@@ -18,6 +18,9 @@ type Commands struct {
 	remove storage.Call[removeArgs, struct{}]
 	embed  storage.Call[embedArgs, struct{}]
 
+	// batchDelete has a name of its own, because a store with a full disk takes only deletions.
+	batch, batchDelete storage.Call[batchArgs, int]
+
 	probe   storage.Call[probeArgs, struct{}]
 	review  storage.Call[reviewArgs, struct{}]
 	failure storage.Call[failureArgs, struct{}]
@@ -39,6 +42,9 @@ func Define(reg *storage.Registry) *Commands {
 		put:    storage.Define(reg, "memory.put", put),
 		remove: storage.Define(reg, "memory.delete", remove),
 		embed:  storage.Define(reg, "memory.embed", embed),
+
+		batch:       storage.Define(reg, "memory.batch", applyBatch),
+		batchDelete: storage.Define(reg, "memory.batch.delete", applyBatch),
 
 		probe:   storage.Define(reg, "memory.set_probe", setProbe),
 		review:  storage.Define(reg, "memory.review", review),
@@ -174,6 +180,15 @@ func account(tx storage.Tx, tenantID string, delta int64) error {
 }
 
 func put(tx storage.Tx, a putArgs) (putDone, error) {
+	done, err := putValue(tx, a)
+	if err != nil {
+		return done, err
+	}
+	return done, a.recordPut(tx)
+}
+
+// putValue is put without the audit record.
+func putValue(tx storage.Tx, a putArgs) (putDone, error) {
 	key := itemKey(a.TenantID, a.Namespace, a.Key)
 	now := tx.Now().UTC().Truncate(time.Millisecond)
 	r := record{created: now, updated: now, metadata: a.Metadata, value: a.Value}
@@ -205,38 +220,42 @@ func put(tx storage.Tx, a putArgs) (putDone, error) {
 	if err := setVector(tx, a.TenantID, a.Namespace, a.Key, a.Vector); err != nil {
 		return putDone{}, err
 	}
-	return putDone{Created: created, CreatedAt: r.created, UpdatedAt: r.updated}, a.recordPut(tx)
+	return putDone{Created: created, CreatedAt: r.created, UpdatedAt: r.updated}, nil
 }
 
-func remove(tx storage.Tx, a removeArgs) (struct{}, error) {
-	var none struct{}
+func remove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
+	if err := removeValue(tx, a); err != nil {
+		return none, err
+	}
+	return none, a.Audit(tx, "memory.delete", "memory/"+a.Namespace+"/"+a.Key, nil)
+}
+
+// removeValue is remove without the audit record.
+func removeValue(tx storage.Tx, a removeArgs) error {
 	key := itemKey(a.TenantID, a.Namespace, a.Key)
 	raw, err := tx.Get(key)
 	if err != nil {
-		return none, err
+		return err
 	}
 	if raw == nil {
-		return none, notFound()
+		return notFound()
 	}
 	old, err := decode(raw)
 	if err == nil {
 		err = a.Unchanged("memory", true, old.updated)
 	}
 	if err != nil {
-		return none, err
+		return err
 	}
 	if err := account(tx, a.TenantID, -size(a.Namespace, a.Key, &old)); err != nil {
-		return none, err
+		return err
 	}
 	if err := deleteFailure(tx, a.TenantID); err != nil {
-		return none, err
+		return err
 	}
 	tx.Delete(key)
 	tx.Delete(screeningKey(place{a.TenantID, a.Namespace, a.Key}))
-	if err := setVector(tx, a.TenantID, a.Namespace, a.Key, nil); err != nil {
-		return none, err
-	}
-	return none, a.Audit(tx, "memory.delete", "memory/"+a.Namespace+"/"+a.Key, nil)
+	return setVector(tx, a.TenantID, a.Namespace, a.Key, nil)
 }
 
 // Clear deletes all values in a namespace, within another command.

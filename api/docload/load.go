@@ -40,7 +40,7 @@ type Load struct {
 	// WholeDirectory says that the documents are all those of one directory. The load then fails with
 	// ErrOtherDirectory if it would destroy the passages of another one.
 	WholeDirectory bool
-	// Planned, if set, is called before the first change with their number, and Progress before each.
+	// Planned, if set, is called before the first change with their number, and Progress before each batch.
 	Planned  func(changes int)
 	Progress func(done int, what string)
 
@@ -207,11 +207,17 @@ func (l *Load) metadataOf(source string, p document.Passage) map[string]any {
 	return all
 }
 
+// putOf returns the change that stores a passage.
+func (l *Load) putOf(one item) client.MemoryChange {
+	metadata := rawjson.MustMarshal(l.metadataOf(one.source, one.Passage))
+	return client.MemoryChange{Key: one.key, Value: rawjson.Quote(one.Text), Metadata: metadata}
+}
+
 // Store makes the namespace hold the documents. Deletions come last, so that a search never misses a
 // document, unless the quota is full: then the files that have been written, or are being
 // written, make room. A new optional file that still doesn't fit is skipped, unless it is the only file.
 func (l *Load) Store(ctx context.Context, api API, documents []File) error {
-	c := api.With(client.Call{})
+	w := newWriter(api.With(client.Call{}), l.Namespace)
 	l.Files = len(documents)
 	l.Outdated, l.Namesakes = make(map[string]bool), make(map[string]bool)
 	write, surplus, err := l.changes(ctx, api, documents)
@@ -237,31 +243,36 @@ func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 	}
 	deletable := func(old item) bool { return !waiting[old.source] }
 	deleteSurplus := func() error {
+		var keys []string
 		for _, old := range surplus {
-			if !deletable(old) {
-				continue
+			if deletable(old) {
+				keys = append(keys, old.key)
 			}
-			progress("deleting")
-			if err := c.DeleteMemory(ctx, l.Namespace, old.key); err != nil && !fault.Is(err, fault.NotFound) {
-				return err
-			}
-			l.Deleted++
 		}
 		surplus = slices.DeleteFunc(surplus, deletable)
-		return nil
+
+		return w.deleteAll(ctx, keys, func(count int) {
+			l.Deleted += count
+			progress("deleting")
+		})
 	}
 	for l.Written < len(write) {
-		one := write[l.Written]
-		delete(waiting, one.source)
+		rest := write[l.Written:]
+		one := rest[0]
 		progress(one.source)
-		_, err := c.PutMemory(ctx, l.Namespace, one.key, rawjson.Quote(one.Text), l.metadataOf(one.source, one.Passage))
+
+		applied, err := w.apply(ctx, len(rest), func(i int) client.MemoryChange { return l.putOf(rest[i]) })
+		for _, reached := range rest[:max(applied, 1)] {
+			delete(waiting, reached.source)
+		}
+
 		switch isFull := fault.Is(err, fault.QuotaExceeded); {
 		case err == nil:
-			l.Written++
+			l.Written += applied
 		case isFull && slices.ContainsFunc(surplus, deletable):
 			err = deleteSurplus()
 		case isFull && l.skippable[one.source]:
-			if err := l.withdraw(ctx, c, write); err != nil {
+			if err := l.withdraw(ctx, w, write); err != nil {
 				return err
 			}
 			write = slices.DeleteFunc(write, func(other item) bool { return other.source == one.source })
@@ -278,14 +289,17 @@ func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 
 // withdraw skips the file that is being written. It deletes the written part, which would keep the
 // quota full for every later load.
-func (l *Load) withdraw(ctx context.Context, c *client.Client, write []item) error {
+func (l *Load) withdraw(ctx context.Context, w *writer, write []item) error {
 	source := write[l.Written].source
-	for l.Written > 0 && write[l.Written-1].source == source {
-		err := c.DeleteMemory(ctx, l.Namespace, write[l.Written-1].key)
-		if err != nil && !fault.Is(err, fault.NotFound) {
-			return err
+
+	var keys []string
+	for _, one := range write[:l.Written] {
+		if one.source == source {
+			keys = append(keys, one.key)
 		}
-		l.Written--
+	}
+	if err := w.deleteAll(ctx, keys, func(count int) { l.Written -= count }); err != nil {
+		return err
 	}
 
 	l.Files--

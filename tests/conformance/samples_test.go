@@ -198,6 +198,7 @@ func catalogSamples() map[string]sample {
 		"GET /v1/memory/{ns}/{key}":                notes,
 		"PUT /v1/memory/{ns}/{key}":                again(notes, note),
 		"GET /v1/memory/{ns}":                      notes,
+		"POST /v1/memory/{ns}:batch":               again(notes, object{"changes": []any{object{"key": "other", "value": 1}}}),
 		"GET /v1/memory/{ns}:status":               notes,
 		"DELETE /v1/memory/{ns}/{key}":             notes,
 		"POST /v1/memory/{ns}:search":              again(notes, object{"query": "note", "limit": 3, "filters": object{"kind": "note"}, "mode": "keyword"}),

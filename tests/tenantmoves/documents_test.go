@@ -115,10 +115,10 @@ func TestImport_PartialDocument(t *testing.T) {
 	n.load(t, map[string]string{"terms.md": terms})
 
 	n.through(t, func(w http.ResponseWriter, r *http.Request) bool {
-		if r.Method == http.MethodPut {
+		if isWrite(r) {
 			http.Error(w, "interrupted", http.StatusForbidden)
 		}
-		return r.Method == http.MethodPut
+		return isWrite(r)
 	})
 	n.importFrom(t, dir, 4, "--only", "memory/kb").says("warning: memory/kb: terms.md lacks passages", "may be outdated")
 }
@@ -134,7 +134,7 @@ func TestImport_ConcurrentLoad(t *testing.T) {
 	var once sync.Once
 	colleague := *n
 	n.through(t, func(_ http.ResponseWriter, r *http.Request) bool {
-		if r.Method == http.MethodPut {
+		if isWrite(r) {
 			once.Do(func() { colleague.load(t, map[string]string{"prices.csv": priceList(100, 99)}) })
 		}
 		return false
@@ -270,7 +270,7 @@ func (n *tenant) importWithInterruptions(t *testing.T, chance *rand.Rand, dir st
 	t.Helper()
 	var allowed atomic.Int64
 	n.through(t, func(w http.ResponseWriter, r *http.Request) bool {
-		refused := r.Method == http.MethodPut && allowed.Add(-1) < 0
+		refused := isWrite(r) && allowed.Add(-1) < 0
 		if refused {
 			http.Error(w, "interrupted", http.StatusForbidden)
 		}

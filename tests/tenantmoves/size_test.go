@@ -1,6 +1,7 @@
 package tenantmoves_test
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -72,10 +73,14 @@ func TestImport_Kills(t *testing.T) {
 		<-proceed
 	}
 	n.through(t, func(_ http.ResponseWriter, r *http.Request) bool {
-		switch r.Method + " " + strings.TrimPrefix(r.URL.Path, "/v1/memory/manual/") {
-		case fmt.Sprintf("PUT p%07d", total/3):
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+
+		switch sent := r.URL.Path + string(body); {
+		case !isWrite(r):
+		case strings.Contains(sent, fmt.Sprintf("p%07d", total/3)):
 			first.Do(hold)
-		case fmt.Sprintf("PUT p%07d", total/3*2):
+		case strings.Contains(sent, fmt.Sprintf("p%07d", total/3*2)):
 			second.Do(hold)
 		}
 		return false
@@ -185,14 +190,17 @@ func TestImport_Gaps(t *testing.T) {
 func TestImport_RetryAfter(t *testing.T) {
 	t.Parallel()
 	n := sharedSite(t).newTenant(t)
-	dir := handmade(t, map[string]string{"memory.jsonl": passages(2)})
+	alone := strings.Replace(passages(1), `"manual"`, `"notes"`, 1) // a single value takes a put, and several a batch
+	dir := handmade(t, map[string]string{"memory.jsonl": passages(2) + alone})
 
 	var refusedAt sync.Map
 	n.through(t, func(w http.ResponseWriter, r *http.Request) bool {
-		if r.Method != http.MethodPut {
+		if !isWrite(r) {
 			return false
 		}
-		wantEqual(t, "If-None-Match", r.Header.Get("If-None-Match"), "*")
+		if r.Method == http.MethodPut {
+			wantEqual(t, "If-None-Match", r.Header.Get("If-None-Match"), "*")
+		}
 
 		if at, repeated := refusedAt.LoadOrStore(r.URL.Path, time.Now()); repeated {
 			if waited := time.Since(at.(time.Time)); waited < time.Second {
@@ -202,7 +210,7 @@ func TestImport_RetryAfter(t *testing.T) {
 		}
 
 		status, code := http.StatusTooManyRequests, "rate_limited"
-		if strings.HasSuffix(r.URL.Path, "1") {
+		if r.Method == http.MethodPut {
 			status, code = http.StatusServiceUnavailable, "dependency_unavailable"
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -212,7 +220,7 @@ func TestImport_RetryAfter(t *testing.T) {
 		return true
 	})
 
-	n.importFrom(t, dir, 0, "--only", "memory").says("memory 2 0 0 0 0").omits("\r")
+	n.importFrom(t, dir, 0, "--only", "memory").says("memory 3 0 0 0 0").omits("\r")
 }
 
 // On a terminal, the command shows its progress.
@@ -233,4 +241,9 @@ func TestImport_Progress(t *testing.T) {
 	if err := command.Wait(); err != nil || !strings.Contains(string(shown), "] 1/20 memory/manual") {
 		t.Errorf("got %v and %q on the terminal, want success and a progress bar", err, shown)
 	}
+}
+
+// isWrite reports whether a request writes one record, or a batch of values.
+func isWrite(r *http.Request) bool {
+	return r.Method == http.MethodPut || strings.HasSuffix(r.URL.Path, ":batch")
 }

@@ -3102,6 +3102,56 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/memory/{ns}:batch:
+    post:
+      operationId: memoryBatch
+      tags: [memory]
+      summary: Put and delete many values of a namespace
+      description: >-
+        Applies the changes in their order, in one commit. It stops before a change that fails or that doesn't fit into the commit, and
+        `applied` says where. If the first change fails, the response is its error. It takes no idempotency key.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: memory:write
+      parameters:
+        - $ref: "#/components/parameters/Namespace"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MemoryBatch"}
+            examples:
+              batch: {externalValue: examples/memory-batch.request.json}
+      responses:
+        "200":
+          description: How many of the changes were applied.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemoryBatchAnswer"}
+              examples:
+                applied: {externalValue: examples/memory-batch.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/memory/{ns}:search:
     post:
       operationId: memorySearch
@@ -9162,6 +9212,32 @@ components:
           nullable: true
           description: What it can be filtered by, at most 16 KiB.
           additionalProperties: true
+    MemoryChange:
+      type: object
+      description: A put, which has `value`, or a delete, which has only `key` and `delete`.
+      required: [key]
+      properties:
+        key: {type: string, pattern: "^[A-Za-z0-9._-]{1,256}$"}
+        value: {x-agentos-untyped: any JSON, description: "Any JSON, null too, at most 256 KiB."}
+        metadata:
+          type: object
+          nullable: true
+          description: What it can be filtered by, at most 16 KiB.
+          additionalProperties: true
+        only_new: {type: boolean, description: The put is 409 if the key has a value.}
+        delete: {type: boolean, description: "Deletes the key's value, if it has one."}
+    MemoryBatch:
+      type: object
+      required: [changes]
+      properties:
+        changes: {type: array, minItems: 1, maxItems: 1000, items: {$ref: "#/components/schemas/MemoryChange"}}
+    MemoryBatchAnswer:
+      type: object
+      required: [applied, tenant_id, correlation_id]
+      properties:
+        applied: {type: integer, minimum: 1, description: How many of the first changes were applied. Send the rest again.}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
     Memory:
       type: object
       required: [tenant_id, namespace, key, value, metadata, created_at, updated_at]

@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -46,12 +47,24 @@ func vector(text string, size int) []float32 {
 	if len(words) == 0 && text != "" {
 		words = []string{text}
 	}
+	var feature []byte
+	var starts []int // of the characters of feature, and its end
 	for _, w := range words {
-		add(&sum, "w"+w, 1)
-		runes := []rune("^" + w + "$")
+		feature = append(append(feature[:0], 'w'), w...)
+		add(&sum, feature, 1)
+
+		feature = append(feature[:0], '^')
+		starts = append(starts[:0], 0)
+		for _, r := range w {
+			starts = append(starts, len(feature))
+			feature = utf8.AppendRune(feature, r)
+		}
+		starts = append(starts, len(feature), len(feature)+1)
+		feature = append(feature, '$')
+
 		for n := 3; n <= 5; n++ {
-			for i := 0; i+n <= len(runes); i++ {
-				add(&sum, string(runes[i:i+n]), 0.35)
+			for i := 0; i+n < len(starts); i++ {
+				add(&sum, feature[starts[i]:starts[i+n]], 0.35)
 			}
 		}
 	}
@@ -71,9 +84,9 @@ func vector(text string, size int) []float32 {
 	return v
 }
 
-func add(sum *[Dimensions]float64, feature string, weight float64) {
+func add(sum *[Dimensions]float64, feature []byte, weight float64) {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(feature))
+	_, _ = h.Write(feature)
 	x := h.Sum64()
 	x ^= x >> 33
 	x *= 0xff51afd7ed558ccd // the finalizer of MurmurHash3, because FNV's high bits alone are too similar

@@ -3,6 +3,7 @@ package tenantimport
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
@@ -28,6 +29,8 @@ type job struct {
 	bar      *cli.Progress
 	finished int
 	shownAt  time.Time
+	// lacksBatches is set once the cluster has refused a batch of values as unknown.
+	lacksBatches atomic.Bool
 }
 
 func (j *job) run(ctx context.Context) error {

@@ -125,6 +125,7 @@ func (s *source) eachValue(ctx context.Context, visit func(record) error) error 
 		r.JSON = slices.Clone(r.JSON)
 		return visit(record{
 			Record: r, id: v.Namespace, key: v.Key, path: "/v1/memory/" + v.Namespace + "/" + v.Key, body: v.body(),
+			content: v.content,
 		})
 	})
 }

@@ -27,10 +27,11 @@ const (
 type record struct {
 	exportdir.Record
 	// id is what --only selects it by.
-	id   string
-	key  string // of a value
-	path string
-	body json.RawMessage // of its put
+	id      string
+	key     string // of a value
+	path    string
+	body    json.RawMessage // of its put
+	content content         // of a value
 	// absent says that the tenant didn't have it a moment ago.
 	absent bool
 	// kept says that it is a passage of a file whose other version the tenant keeps.
@@ -44,29 +45,44 @@ func (j *job) mergeAll(ctx context.Context, each func(context.Context, func(reco
 	group, reading := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentWrites)
 
-	errRead := each(reading, func(r record) error {
+	done := func(r *record, outcome apply.Outcome) {
+		counting.Lock()
+		defer counting.Unlock()
+		j.done(r.Member, r.id, outcome)
+	}
+
+	// A failure of another record cancels no request, so that the summary counts every write.
+	batches := batcher{emit: func(records []record) {
 		group.Go(func() error {
 			if reading.Err() != nil {
 				return nil
 			}
 
-			// A failure of another record doesn't cancel this one, so that the summary counts every write.
-			var outcome apply.Outcome
-			err := j.patiently(ctx, func() (err error) {
-				outcome, err = j.merge(ctx, &r)
-				return err
-			})
-			if err != nil {
-				return j.a.Annotate(r.Label(), err)
+			created := j.createValues(ctx, records)
+			for i := range created {
+				done(&records[i], apply.Created)
 			}
 
-			counting.Lock()
-			defer counting.Unlock()
-			j.done(r.Member, r.id, outcome)
+			for i := created; i < len(records) && reading.Err() == nil; i++ {
+				var outcome apply.Outcome
+				err := j.patiently(ctx, func() (err error) {
+					outcome, err = j.merge(ctx, &records[i])
+					return err
+				})
+				if err != nil {
+					return j.a.Annotate(records[i].Label(), err)
+				}
+				done(&records[i], outcome)
+			}
 			return nil
 		})
+	}}
+
+	errRead := each(reading, func(r record) error {
+		batches.add(r)
 		return reading.Err()
 	})
+	batches.flush()
 
 	if err := group.Wait(); err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/docload"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -127,16 +126,19 @@ func (v *listView) add(m *client.Memory, continued bool) {
 // remove deletes the passages of one document.
 func remove(q *ui.Request) error {
 	namespace, prefix := q.PostForm.Get("namespace"), q.PostForm.Get("hash")+"."
+
+	var keys []string
 	for m, err := range q.API.With(client.Call{Consistency: client.Linearizable}).Memories(namespace).All(q.Context()) {
 		if err != nil {
 			return err
 		}
-		if !strings.HasPrefix(m.Key, prefix) || docload.Source(m.Key, m.Metadata) == "" {
-			continue
+		if strings.HasPrefix(m.Key, prefix) && docload.Source(m.Key, m.Metadata) != "" {
+			keys = append(keys, m.Key)
 		}
-		if err := q.API.DeleteMemory(q.Context(), namespace, m.Key); err != nil && !fault.Is(err, fault.NotFound) {
-			return err
-		}
+	}
+
+	if err := docload.Delete(q.Context(), q.API, namespace, keys); err != nil {
+		return err
 	}
 	return q.Open(pathOf(namespace), "The document was deleted.")
 }

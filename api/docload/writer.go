@@ -1,0 +1,106 @@
+package docload
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// A batch within these limits fits into one command of the store, with its vectors and usual keys.
+const (
+	BatchChanges = 250
+	BatchBytes   = 448 << 10
+)
+
+// LacksBatches reports whether a batch was refused because the node, or a member of its cluster, is of
+// the previous release.
+func LacksBatches(err error) bool {
+	return fault.Is(err, fault.UnsupportedCapability) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.MethodNotAllowed)
+}
+
+// writer changes a namespace in batches, or value by value in a cluster that has no batches.
+type writer struct {
+	c         *client.Client
+	namespace string
+	// size is the number of changes in the next batch. It shrinks when a batch stops early, so that a load at
+	// its quota doesn't send the same passages many times.
+	size   int
+	singly bool
+}
+
+func newWriter(c *client.Client, namespace string) *writer {
+	return &writer{c: c, namespace: namespace, size: BatchChanges}
+}
+
+// apply applies some of the first of count changes, and returns how many. That is at least one unless it
+// returns an error, which is about the first change.
+func (w *writer) apply(ctx context.Context, count int, change func(i int) client.MemoryChange) (int, error) {
+	if w.singly {
+		return w.applyOne(ctx, change(0))
+	}
+
+	var batch []client.MemoryChange
+	for bytes := 0; len(batch) < min(count, w.size) && bytes < BatchBytes; {
+		next := change(len(batch))
+		bytes += len(next.Value) + len(next.Metadata)
+		batch = append(batch, next)
+	}
+
+	applied, err := w.c.BatchMemory(ctx, w.namespace, batch)
+	switch {
+	case LacksBatches(err):
+		w.singly = true
+		return w.applyOne(ctx, batch[0])
+	case err == nil && (applied < 1 || applied > len(batch)):
+		return 0, fmt.Errorf("the node reports %d applied changes of %d", applied, len(batch))
+	case applied < len(batch):
+		w.size = max(applied, 1)
+	default:
+		w.size = min(2*w.size, BatchChanges)
+	}
+	return applied, err
+}
+
+func (w *writer) applyOne(ctx context.Context, change client.MemoryChange) (applied int, err error) {
+	if change.Delete {
+		err = w.c.DeleteMemory(ctx, w.namespace, change.Key)
+	} else {
+		var metadata map[string]any
+		_ = json.Unmarshal(change.Metadata, &metadata) // it was encoded from this type
+		_, err = w.c.PutMemory(ctx, w.namespace, change.Key, change.Value, metadata)
+	}
+
+	absent := change.Delete && fault.Is(err, fault.NotFound)
+	if err != nil && !absent {
+		return 0, err
+	}
+	return 1, nil
+}
+
+// deleteAll deletes keys, and calls deleted with the number of each batch's keys.
+func (w *writer) deleteAll(ctx context.Context, keys []string, deleted func(count int)) error {
+	size := w.size // deletions don't stop at the quota
+	defer func() { w.size = size }()
+	w.size = BatchChanges
+
+	for len(keys) > 0 {
+		count, err := w.apply(ctx, len(keys), func(i int) client.MemoryChange {
+			return client.MemoryChange{Key: keys[i], Delete: true}
+		})
+		if err != nil {
+			return err
+		}
+
+		keys = keys[count:]
+		deleted(count)
+	}
+	return nil
+}
+
+// Delete deletes the values of keys in a namespace, in batches. A key without a value is no error.
+func Delete(ctx context.Context, api API, namespace string, keys []string) error {
+	return newWriter(api.With(client.Call{}), namespace).deleteAll(ctx, keys, func(int) {})
+}
