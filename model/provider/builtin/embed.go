@@ -3,7 +3,6 @@ package builtin
 import (
 	"cmp"
 	"context"
-	"hash/fnv"
 	"math"
 	"strings"
 	"unicode"
@@ -43,31 +42,25 @@ func (*Provider) Embed(ctx context.Context, name string, req *model.EmbedRequest
 // scales the sum to unit length. Shorter vectors are prefixes of longer ones, rescaled.
 func vector(text string, size int) []float32 {
 	var sum [Dimensions]float64
-	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	if len(words) == 0 && text != "" {
-		words = []string{text}
-	}
-	var feature []byte
-	var starts []int // of the characters of feature, and its end
-	for _, w := range words {
-		feature = append(append(feature[:0], 'w'), w...)
-		add(&sum, feature, 1)
-
-		feature = append(feature[:0], '^')
-		starts = append(starts[:0], 0)
-		for _, r := range w {
-			starts = append(starts, len(feature))
-			feature = utf8.AppendRune(feature, r)
-		}
-		starts = append(starts, len(feature), len(feature)+1)
-		feature = append(feature, '$')
-
-		for n := 3; n <= 5; n++ {
-			for i := 0; i+n < len(starts); i++ {
-				add(&sum, feature[starts[i]:starts[i+n]], 0.35)
+	var grams ngrams
+	addWord := func(word string) {
+		add(&sum, extend(extend(fnvOffset, "w"), word), 1)
+		for _, hashes := range grams.of(word) {
+			for _, hash := range hashes {
+				add(&sum, hash, 0.35)
 			}
 		}
 	}
+
+	hasWords := false
+	for word := range strings.FieldsFuncSeq(strings.ToLower(text), isSeparator) {
+		hasWords = true
+		addWord(word)
+	}
+	if !hasWords && text != "" {
+		addWord(text)
+	}
+
 	norm := 0.0
 	for _, x := range sum[:size] {
 		norm += x * x
@@ -84,15 +77,59 @@ func vector(text string, size int) []float32 {
 	return v
 }
 
-func add(sum *[Dimensions]float64, feature []byte, weight float64) {
-	h := fnv.New64a()
-	_, _ = h.Write(feature)
-	x := h.Sum64()
-	x ^= x >> 33
-	x *= 0xff51afd7ed558ccd // the finalizer of MurmurHash3, because FNV's high bits alone are too similar
-	x ^= x >> 33
-	if x>>63 == 1 {
-		weight = -weight
+func isSeparator(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+
+// The parameters of 64-bit FNV-1a. Package hash/fnv can't continue a hash without copying its state.
+const (
+	fnvOffset = 14695981039346656037
+	fnvPrime  = 1099511628211
+)
+
+// extend returns the FNV-1a hash of a text followed by more, from the hash of the text.
+func extend[T string | []byte](hash uint64, more T) uint64 {
+	for i := range len(more) {
+		hash = (hash ^ uint64(more[i])) * fnvPrime
 	}
-	sum[x%Dimensions] += weight
+	return hash
+}
+
+// ngrams hashes the n-grams of words. It reuses its buffers, because a load embeds millions of words.
+type ngrams struct {
+	text   []byte
+	starts []int // of the characters of text, and its end
+	hashes [3][]uint64
+}
+
+// of returns the hashes of the n-grams of three, four and five characters in a word with its boundaries. They
+// are valid until the next call.
+func (g *ngrams) of(word string) *[3][]uint64 {
+	g.text = append(g.text[:0], '^')
+	g.starts = append(g.starts[:0], 0)
+	for _, r := range word {
+		g.starts = append(g.starts, len(g.text))
+		g.text = utf8.AppendRune(g.text, r)
+	}
+	g.starts = append(g.starts, len(g.text), len(g.text)+1)
+	g.text = append(g.text, '$')
+
+	for n := range g.hashes {
+		g.hashes[n] = g.hashes[n][:0]
+	}
+	for i := 0; i+3 < len(g.starts); i++ {
+		hash, from := uint64(fnvOffset), g.starts[i]
+		for n, end := range g.starts[i+3 : min(i+6, len(g.starts))] {
+			hash = extend(hash, g.text[from:end])
+			from = end
+			g.hashes[n] = append(g.hashes[n], hash)
+		}
+	}
+	return &g.hashes
+}
+
+// add adds a weight to the dimension of a feature's hash, with the sign of its highest bit.
+func add(sum *[Dimensions]float64, hash uint64, weight float64) {
+	hash ^= hash >> 33
+	hash *= 0xff51afd7ed558ccd // the finalizer of MurmurHash3, because FNV's high bits alone are too similar
+	hash ^= hash >> 33
+	sum[hash%Dimensions] += math.Copysign(weight, math.Float64frombits(hash))
 }
