@@ -297,7 +297,7 @@ func (c *Client) read(ctx context.Context, r Request, resp *http.Response) (*Ans
 	if resp.StatusCode >= 300 {
 		limit = min(limit, maxFailure)
 	}
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
+	raw, err := readBody(resp, limit+1)
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: response interrupted: %w", r.Method, r.Path, withCause(ctx, err))
 	}
@@ -313,6 +313,18 @@ func (c *Client) read(ctx context.Context, r Request, resp *http.Response) (*Ans
 		return nil, fmt.Errorf("%s %s: %w: more than %d bytes", r.Method, r.Path, ErrTooLong, limit)
 	}
 	return a, nil
+}
+
+// readBody reads up to limit bytes of a response. Unlike io.ReadAll, it doesn't hold a body of known length twice.
+func readBody(resp *http.Response, limit int64) ([]byte, error) {
+	from := io.LimitReader(resp.Body, limit)
+	if resp.ContentLength <= 0 || resp.ContentLength >= limit {
+		return io.ReadAll(from)
+	}
+
+	body := bytes.NewBuffer(make([]byte, 0, resp.ContentLength+bytes.MinRead))
+	_, err := body.ReadFrom(from)
+	return body.Bytes(), err
 }
 
 // route fills escaped ids into a path template of the API documents. It rejects an empty id, because the path would then mean

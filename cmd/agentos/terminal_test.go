@@ -18,8 +18,8 @@ import (
 	"github.com/nexixai/agentos/tests/ports"
 )
 
-// terminal runs agentos in a terminal of so many columns, and returns the lines that are left on it.
-func terminal(t *testing.T, dir string, columns int, args ...string) []string {
+// inTerminal runs agentos in a terminal of so many columns, and returns the lines that are left on it.
+func inTerminal(t *testing.T, dir string, columns int, args ...string) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -62,7 +62,7 @@ func TestTerminal(t *testing.T) {
 	}
 	t.Cleanup(func() { end(dir) })
 
-	up := terminal(t, dir, 80, "up", "--nodes", "1", "--base-port", strconv.Itoa(port))
+	up := inTerminal(t, dir, 80, "up", "--nodes", "1", "--base-port", strconv.Itoa(port))
 	if m := checked.FindStringSubmatch(strings.Join(up, "\n")); len(up) > 10 || m == nil || m[1] != m[2] {
 		t.Errorf("up ends with %d lines:\n%s", len(up), strings.Join(up, "\n"))
 	}
@@ -70,7 +70,7 @@ func TestTerminal(t *testing.T) {
 	const summarizer = "agt_globex_summarizer_v1"
 	answer := strings.Repeat("wide 宽 ", 20) + "end"
 	for _, columns := range []int{80, 200} {
-		watched := terminal(t, dir, columns, "runs", "create", "--agent", summarizer, "--text", answer, "--watch")
+		watched := inTerminal(t, dir, columns, "runs", "create", "--agent", summarizer, "--text", answer, "--watch")
 		fits(t, columns, watched[:len(watched)-2]) // the answer itself is printed as it is
 		if !strings.HasPrefix(watched[0], "agentos: run run_") {
 			t.Fatalf("runs create prints %q", watched)
@@ -110,7 +110,7 @@ func TestTerminal(t *testing.T) {
 			{"up --help", []string{"--base-port", "Flags of every command"}},
 		} {
 			t.Run(strconv.Itoa(columns)+" "+c.args, func(t *testing.T) {
-				lines := terminal(t, dir, columns, strings.Fields(c.args)...)
+				lines := inTerminal(t, dir, columns, strings.Fields(c.args)...)
 				table, _, _ := strings.Cut(strings.Join(lines, "\n"), "\n\necho: ") // the answer itself is printed as it is
 				fits(t, columns, strings.Split(table, "\n"))
 				rest := strings.Join(lines, "\n")
