@@ -173,7 +173,7 @@ func (p *production) readAllAs(t *testing.T, key string) {
 		"{offer_id}", fmt.Sprint(member(offer, "offer_id")), "/pages", "/pages?ledger_id="+statements.Statements[0].Sums.Ledger,
 		"{name}", "marked", "{issuer_id}", "work", "{id}", busyTenant, "{budget_id}", "daily", "{peering_id}", "globex",
 		"{organization}", "globex", "{stack_id}", "stk_globex", "{route_id}", "rte_far", "{tenant_id}", busyTenant,
-		"{", "", "}", "",
+		"{partner_tenant_id}", busyTenant, "{", "", "}", "",
 	)
 	calls := map[string]string{
 		"GET /v1/admin/audit?limit=500":                             "",
