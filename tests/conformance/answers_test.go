@@ -71,6 +71,7 @@ func unprovoked() map[string][]int {
 		"POST /v1/memory/{ns}:search": {404}, // a search in a namespace without entries finds nothing
 		"GET /v1/memory/{ns}":         {404},
 		"GET /v1/memory/{ns}:status":  {404},
+		"POST /v1/memory/{ns}:batch":  {404}, // it creates its namespace
 		"POST /a2a/{agent_id}":        {415}, // it is an error of JSON-RPC
 		"POST /a2a/{agent_id}:whole":  {415},
 
