@@ -446,7 +446,7 @@ func (s *salesFiles) prune(t *testing.T) {
 	if left.Str("offers.0.partner_tenant_id") != "tnt_by_hand" || left.At("offers.1") != nil {
 		t.Errorf("want only the offer that no file has made: %s", left.Body)
 	}
-	s.seller.Want(t, 200, "GET", "/v1/runs/"+runID+"/receipt", nil)
+	signedLine(t, s.seller, runID, "agreed", 20_000_000)
 
 	// A grant that is deleted and made again by hand belongs to no set.
 	s.define(t, "agents: [agt_stays]")
