@@ -206,6 +206,7 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 	if err := c.keepURL(ctx, &by, &t); err != nil {
 		return nil, false, 0, err
 	}
+	c.noteRepeatedSecrets(ctx, by.Auth.TenantID, &t)
 	if err := c.checkTool(ctx, by, &t); err != nil {
 		return nil, false, 0, err
 	}

@@ -74,9 +74,50 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 			"config.%s must be entered again, because the tool's URL or other connection settings have changed.", kept)
 	}
 	by.Editions = cmp.Or(by.Editions, tenancy.Edition(found.UpdatedAt))
-	t.openedFrom = found.openedFrom
 	t.Config, err = rawjson.Marshal(config)
 	return err
+}
+
+// noteRepeatedSecrets sets t.openedFrom if a put of t repeats a secret of the stored tool, so that the
+// secret is still listed as exposed after the seal key was replaced.
+func (c *Catalog) noteRepeatedSecrets(ctx context.Context, tenantID string, t *Tool) {
+	sent := secretsOf(t)
+	if len(sent) == 0 || c.seal == nil {
+		return
+	}
+
+	stored, _, err := c.tools.Get(ctx, storage.Read{}, tenantID, t.ID)
+	if err != nil { // the tool is new, or the put will fail too
+		return
+	}
+
+	before := *OpenTool(c.seal, stored)
+	if c.unseal != nil {
+		c.unseal(&before)
+	}
+
+	for name, value := range secretsOf(&before) {
+		if sent[name] != nil && strictjson.Equal(sent[name], value) {
+			t.openedFrom = before.openedFrom
+		}
+	}
+}
+
+// secretsOf returns the secrets in an open tool's config, by name. All headers count as one secret.
+func secretsOf(t *Tool) map[string]json.RawMessage {
+	config := membersOf(t.Config)
+	secrets := map[string]json.RawMessage{}
+	for _, name := range (Sealing{URLs: true}).findSecrets(t.Kind, t.Config).names {
+		secrets[name] = config[name]
+	}
+
+	oauth := membersOf(secrets["oauth"])
+	for _, name := range []string{"client_secret", "private_key"} {
+		if oauth[name] != nil {
+			secrets["oauth."+name] = oauth[name]
+		}
+	}
+	return secrets
 }
 
 func membersOf(object json.RawMessage) (members map[string]json.RawMessage) {

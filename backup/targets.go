@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
@@ -127,7 +128,12 @@ func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *
 	}
 	if v.S3 != nil {
 		v.S3 = new(*v.S3)
-		if err := v.S3.Seal(t.o.Seal, purpose(v.Name)); err != nil {
+		var former *S3
+		if old, _, err := t.records.Get(ctx, storage.Read{}, "", v.Name); err == nil { // otherwise the target is new
+			former = old.S3
+		}
+
+		if err := v.S3.Seal(t.o.Seal, purpose(v.Name), former); err != nil {
 			return nil, false, 0, err
 		}
 	}
@@ -138,14 +144,18 @@ func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *
 	return done.Target.shown(t.o.ClusterID), done.New, index, nil
 }
 
-// Seal replaces the secrets of s by their stored form.
-func (s *S3) Seal(key Sealer, purpose string) (err error) {
+// Seal replaces the secrets of s by their stored form. former are the settings that s replaces, or nil.
+func (s *S3) Seal(key Sealer, purpose string, former *S3) (err error) {
 	if s.Sealed, s.SealedToken = nil, nil; s.SecretKey == nil {
 		return nil
 	}
 	if key == nil {
 		return noSeal()
 	}
+	if former != nil {
+		key = credential.Replacing(key, purpose, former.Sealed, []byte(*s.SecretKey))
+	}
+
 	s.Sealed, err = key.Seal(purpose, []byte(*s.SecretKey))
 	if err == nil && s.SessionToken != nil {
 		s.SealedToken, err = key.Seal(purpose, []byte(*s.SessionToken))

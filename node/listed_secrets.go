@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/hex"
 	"slices"
 
 	"github.com/nexixai/agentos/agent/bucket"
@@ -32,7 +33,7 @@ func (n *Node) listSecrets(ctx context.Context, read storage.Read) (listed []sec
 	}
 
 	var adminKeys, others []secret.Listed
-	for _, row := range append(listed, n.secretSettings()...) {
+	for _, row := range append(listed, n.secretSettings(keys)...) {
 		if row.Kind == tenancy.KindAdminKey {
 			adminKeys = append(adminKeys, row)
 		} else {
@@ -79,7 +80,10 @@ func (n *Node) storedSecrets(r storage.Reader, keys trust.KeyList) (listed []sec
 }
 
 // secretSettings lists this node's settings that name a secret from outside the cluster.
-func (n *Node) secretSettings() (listed []secret.Listed) {
+func (n *Node) secretSettings(keys trust.KeyList) (listed []secret.Listed) {
+	issuer := n.generatedAPIIssuer()
+	hasNewAPICA := issuer != "" && issuer != keys.Active().ExposedAPIIssuer
+
 	names := []string{
 		"api-tls-key-file", "ca-key-file", "federation-proxy", "model-key-commands-file", "openai-key-file",
 		"otlp-headers-file", "postgres-url-file",
@@ -89,7 +93,7 @@ func (n *Node) secretSettings() (listed []secret.Listed) {
 		if !slices.Contains(names, setting.Name) || setting.Value(&n.o) == "" {
 			continue
 		}
-		if setting.Name == "api-tls-key-file" && n.hasGeneratedCertificate() { // "cluster rekey" replaces its key
+		if setting.Name == "api-tls-key-file" && hasNewAPICA {
 			continue
 		}
 
@@ -99,6 +103,17 @@ func (n *Node) secretSettings() (listed []secret.Listed) {
 	return listed
 }
 
-func (n *Node) hasGeneratedCertificate() bool {
-	return n.certs != nil && n.certs.current.Load().Leaf.Issuer.CommonName == trust.APICAName
+// generatedAPIIssuer identifies the CA of the API's certificate if the command line has generated that
+// CA, and is otherwise "".
+func (n *Node) generatedAPIIssuer() string {
+	if n.certs == nil {
+		return ""
+	}
+
+	n.refreshCertificate()
+	leaf := n.certs.current.Load().Leaf
+	if leaf.Issuer.CommonName != trust.APICAName {
+		return ""
+	}
+	return hex.EncodeToString(leaf.AuthorityKeyId)
 }

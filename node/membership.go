@@ -201,7 +201,7 @@ func (n *Node) syncMembership(ctx context.Context) error {
 	if err := c.membership.Announce(ctx); err != nil {
 		return err
 	}
-	return errors.Join(n.syncCertificate(ctx), n.syncNodeKey(ctx))
+	return errors.Join(n.syncNodeKey(ctx), n.syncCertificate(ctx))
 }
 
 // wakeMembership makes maintainMembership check this node's entry in the member list soon.

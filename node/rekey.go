@@ -25,9 +25,15 @@ import (
 // and API certificate again, which the caller may just have changed.
 func (n *Node) rekey(ctx context.Context, correlationID string, r cluster.RekeyRequest) (*cluster.RekeyResponse, error) {
 	n.expireCertificateCheck()
-	n.reloadSealKey()
+	configured := n.reloadSealKey()
 
-	return n.cluster.membership.Rekey(ctx, correlationID, r)
+	response, err := n.cluster.membership.Rekey(ctx, correlationID, n.generatedAPIIssuer(), r)
+	if err != nil {
+		return nil, err
+	}
+
+	response.Loaded = response.Fingerprint == configured
+	return response, nil
 }
 
 // sealKeys returns the cluster's list of seal keys, as far as this node's copy of the store has it.

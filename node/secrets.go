@@ -101,17 +101,17 @@ func (n *Node) auditSecrets(ctx context.Context) {
 }
 
 // reloadSealKey reads the seal key again, and gives it to the key ring. It warns if the node couldn't
-// decrypt the cluster's secrets after a restart.
-func (n *Node) reloadSealKey() {
+// decrypt the cluster's secrets after a restart. It returns the key's fingerprint, or "".
+func (n *Node) reloadSealKey() (fingerprint string) {
 	ring := n.cluster.credentials.seal
 	if ring == nil {
-		return
+		return ""
 	}
 
 	key, err := n.sealKey()
 	if err != nil || key == nil {
 		n.log.Warn("failed to reload seal key; keeping the current key", zap.Error(err))
-		return
+		return ""
 	}
 
 	ring.Add(*key)
@@ -126,6 +126,7 @@ func (n *Node) reloadSealKey() {
 	case !loaded:
 		n.log.Warn("seal key file now holds the cluster's key; restart the node to load it")
 	}
+	return key.Fingerprint()
 }
 
 // keyCommands reads the commands that print short-lived keys for model backends.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/backup"
-	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -117,8 +116,8 @@ type putArgs struct {
 }
 
 // prepare validates and seals new settings, and writes, reads and deletes an object with them. It
-// doesn't use the store. kept is the sealed form of a secret that the settings keep, or nil.
-func (s *Service) prepare(ctx context.Context, s3 backup.S3, kept []byte) (v *Settings, err error) {
+// doesn't use the store. old are the settings that the new ones replace, or nil.
+func (s *Service) prepare(ctx context.Context, s3 backup.S3, old *Settings) (v *Settings, err error) {
 	if err := s3.Complete(field); err != nil {
 		return nil, err
 	}
@@ -131,7 +130,7 @@ func (s *Service) prepare(ctx context.Context, s3 backup.S3, kept []byte) (v *Se
 	}
 	v = &Settings{S3: s3, Folder: "files-" + s.o.ClusterID + "/"}
 	v.SealCheck, err = s.o.Seal.Seal(purpose, nil)
-	if err = cmp.Or(err, v.S3.Seal(credential.Carrying(s.o.Seal, kept), purpose)); err != nil {
+	if err = cmp.Or(err, v.S3.Seal(s.o.Seal, purpose, &cmp.Or(old, &Settings{}).S3)); err != nil {
 		return nil, err
 	}
 	if err := s.probe(ctx, v, requestTime); err != nil {
@@ -153,12 +152,11 @@ func (s *Service) Put(
 		old, err = readSettings(r)
 		return cmp.Or(err, RequireWritable(r))
 	})
-	var kept []byte
 	if err == nil {
-		kept, err = s.keepSecret(&by, &s3, old)
+		err = s.keepSecret(&by, &s3, old)
 	}
 	if err == nil {
-		v, err = s.prepare(ctx, s3, kept)
+		v, err = s.prepare(ctx, s3, old)
 	}
 	if err != nil {
 		return false, 0, err
@@ -180,23 +178,22 @@ func (s *Service) Put(
 }
 
 // keepSecret gives s3 the stored secret if it has none, and the same endpoint and access key. It then
-// gives by a precondition, so that the put can't bring back a secret that is replaced meanwhile,
-// and returns the secret's sealed form.
-func (s *Service) keepSecret(by *tenancy.Actor, s3 *backup.S3, old *Settings) (kept []byte, err error) {
+// gives by a precondition, so that the put can't bring back a secret that is replaced meanwhile.
+func (s *Service) keepSecret(by *tenancy.Actor, s3 *backup.S3, old *Settings) error {
 	hasCredentials := s3.SecretKey != nil || s3.SessionToken != nil || s3.Credentials != ""
 	if hasCredentials || old == nil || old.S3.Endpoint != s3.Endpoint || old.S3.AccessKeyID != s3.AccessKeyID {
-		return nil, nil
+		return nil
 	}
 
 	stored, err := old.S3.Unseal(s.o.Seal, purpose)
 	if err != nil {
-		return nil, errSealKey()
+		return errSealKey()
 	}
 
 	s3.SecretKey = stored.SecretKey
 	s3.SessionToken = stored.SessionToken
 	by.Editions = cmp.Or(by.Editions, tenancy.Edition(old.UpdatedAt))
-	return old.S3.Sealed, nil
+	return nil
 }
 
 // confirmOwner overrules the heartbeat and the markers of other copies.

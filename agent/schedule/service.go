@@ -113,7 +113,7 @@ func (s *Service) put(ctx context.Context, by tenancy.Actor, v Schedule, paused 
 		args.Schedule.NextMS = l.nextMS(time.Now())
 	}
 
-	generated, err := s.sealSecret(&args)
+	generated, err := s.sealSecret(ctx, &args)
 	if err != nil {
 		return nil, false, 0, err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/trigger"
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -80,7 +81,7 @@ func isAboutInput(err error) bool {
 
 // sealSecret replaces the secret in a trigger's put with its sealed form. If the put has no secret,
 // it generates and returns a secret, which the command uses unless the trigger already has one.
-func (s *Service) sealSecret(args *putArgs) (generated string, err error) {
+func (s *Service) sealSecret(ctx context.Context, args *putArgs) (generated string, err error) {
 	v := &args.Schedule
 	if v.Event == nil {
 		return "", nil
@@ -94,7 +95,13 @@ func (s *Service) sealSecret(args *putArgs) (generated string, err error) {
 		args.KeepSecret = true
 	}
 
-	v.Sealed, err = s.o.Seal.Seal(v.sealPurpose(), []byte(cmp.Or(v.Event.Secret, generated)))
+	var former []byte
+	if old, _, err := s.records.Get(ctx, storage.Read{}, args.By.TenantID, v.ID); err == nil { // otherwise the trigger is new
+		former = old.Sealed
+	}
+
+	purpose, secret := v.sealPurpose(), []byte(cmp.Or(v.Event.Secret, generated))
+	v.Sealed, err = credential.Replacing(s.o.Seal, purpose, former, secret).Seal(purpose, secret)
 	v.Event = v.Event.WithSecret("")
 	return generated, err
 }

@@ -1,5 +1,7 @@
 package credential
 
+import "bytes"
+
 // Ring is a Seal whose key can be replaced. Each key has a generation, and former keys still decrypt.
 // A Seal that is no Ring has one generation, so the functions below return that Seal unchanged.
 type Ring interface {
@@ -16,6 +18,20 @@ func Carrying(seal Seal, former []byte) Seal {
 		return ring.Carrying(former)
 	}
 	return seal
+}
+
+// Replacing returns the Seal for a secret that replaces the sealed value former, which may be nil. If the
+// secret is the same as before, that Seal is Carrying.
+func Replacing(seal Seal, purpose string, former, secret []byte) Seal {
+	if _, isRing := seal.(Ring); !isRing || former == nil {
+		return seal
+	}
+
+	before, err := seal.Open(purpose, former)
+	if err != nil || !bytes.Equal(before, secret) {
+		return seal
+	}
+	return Carrying(seal, former)
 }
 
 // First returns the Seal that encrypts with the cluster's first key. Every backup and every copy of the

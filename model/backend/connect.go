@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/netscope"
@@ -136,7 +138,8 @@ func (b *Backends) giveKey(rec *Record, r *Request, old *Record) error {
 		if b.o.Seal == nil {
 			return errNoSealKey("a key")
 		}
-		sealedKey, err := b.o.Seal.Seal(sealed(rec.Name), []byte(*r.Key))
+		purpose, key := sealed(rec.Name), []byte(*r.Key)
+		sealedKey, err := credential.Replacing(b.o.Seal, purpose, cmp.Or(old, &Record{}).Key, key).Seal(purpose, key)
 		rec.Key = sealedKey
 		return err
 	case r.KeyFile != "":

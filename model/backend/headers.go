@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -85,7 +87,8 @@ func (b *Backends) giveHeaders(rec *Record, r *Request, old *Record) error {
 		return fmt.Errorf("failed to encode the backend's headers: %w", err)
 	}
 	rec.HeaderNames = slices.Sorted(maps.Keys(headers))
-	rec.Headers, err = b.o.Seal.Seal(sealedHeaders(rec.Name), plain)
+	purpose := sealedHeaders(rec.Name)
+	rec.Headers, err = credential.Replacing(b.o.Seal, purpose, cmp.Or(old, &Record{}).Headers, plain).Seal(purpose, plain)
 	return err
 }
 

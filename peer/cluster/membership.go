@@ -230,6 +230,10 @@ func (m *Membership) sign(a *trust.Authority, stackID string, pub *ecdsa.PublicK
 	if len(hosts) > maxHosts {
 		return nil, fault.Invalid("hosts", "hosts must contain at most %d host names, got %d.", maxHosts, len(hosts))
 	}
+	if err := m.refuseExposedKey(stackID, pub); err != nil {
+		return nil, err
+	}
+
 	who := trust.ID{TrustDomain: a.TrustDomain(), Role: trust.Node, Name: stackID}
 	cert, err := a.Sign(trust.Request{ID: who, Public: pub, Hosts: hosts, Life: m.o.Life}, time.Now())
 	if err != nil {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/ecdsa"
 	"fmt"
 	"slices"
 	"time"
@@ -32,27 +33,27 @@ type RekeyRequest struct {
 // RekeyResponse is the response to a RekeyRequest.
 type RekeyResponse struct {
 	Fingerprint string `json:"fingerprint"`
-	// Loaded says that the node's configured source has yielded the key.
+	// Loaded says that the node's configured source yields the key.
 	Loaded     bool   `json:"loaded"`
 	JoinSecret string `json:"join_secret,omitempty"`
 }
 
 // Rekey announces the key that is to replace the seal key. The node itself uses that key only once its
 // own settings yield the key, so that it can always start again. Only the owner of the node's socket may
-// call Rekey.
-func (m *Membership) Rekey(ctx context.Context, correlationID string, r RekeyRequest) (*RekeyResponse, error) {
+// call Rekey. apiIssuer identifies the CA of the node's API certificate. The caller sets Loaded.
+func (m *Membership) Rekey(ctx context.Context, correlationID, apiIssuer string, r RekeyRequest) (*RekeyResponse, error) {
 	key, err := trust.ParseSealKey(r.SealKey)
 	if err != nil {
 		return nil, err
 	}
 
 	by := tenancy.By{Principal: "operator/" + m.o.Self().StackID, CorrelationID: correlationID}
-	keys, err := m.announceKey(ctx, by, key, r.Force)
+	keys, err := m.announceKey(ctx, by, key, apiIssuer, r.Force)
 	if err != nil {
 		return nil, err
 	}
 
-	response := &RekeyResponse{Fingerprint: key.Fingerprint(), Loaded: m.o.Seal.Holds(keys.Latest())}
+	response := &RekeyResponse{Fingerprint: key.Fingerprint()}
 	if r.IssueJoinSecret {
 		ring := trust.FixedKeyring(key, keys.Switched(time.Now()))
 		response.JoinSecret, err = m.renewJoinSecret(ctx, by, ring, keys.Latest(), r.JoinSecretID)
@@ -61,7 +62,9 @@ func (m *Membership) Rekey(ctx context.Context, correlationID string, r RekeyReq
 }
 
 // announceKey returns the cluster's list, whose latest key is then the given key.
-func (m *Membership) announceKey(ctx context.Context, by tenancy.By, key trust.SealKey, force bool) (trust.KeyList, error) {
+func (m *Membership) announceKey(
+	ctx context.Context, by tenancy.By, key trust.SealKey, apiIssuer string, force bool,
+) (trust.KeyList, error) {
 	if err := m.o.Members.Refresh(ctx, storage.Read{Consistency: storage.Linearizable}); err != nil {
 		return nil, err
 	}
@@ -82,6 +85,7 @@ func (m *Membership) announceKey(ctx context.Context, by tenancy.By, key trust.S
 		return nil, err
 	}
 
+	entry.ExposedAPIIssuer = apiIssuer
 	active, _ := m.o.Seal.Active()
 	args := registry.SealKeyAnnouncement{Entry: entry, Active: active.Fingerprint(), Latest: keys.Latest(), By: by}
 	record, index, err := m.o.Commands.AnnounceSealKey.Do(ctx, m.o.Store, "", args)
@@ -176,6 +180,21 @@ func (m *Membership) renewJoinSecret(
 
 	_, _, err = m.o.Commands.PutSecret.Do(ctx, m.o.Store, id.New(id.Command), registry.NewSecret{JoinSecret: record})
 	return secret.Encode(), err
+}
+
+// refuseExposedKey keeps the CA from signing a member's key from before the switch. Whoever has a copy of
+// that key could otherwise act as the cluster towards peers. The member list admits the member meanwhile.
+func (m *Membership) refuseExposedKey(stackID string, pub *ecdsa.PublicKey) error {
+	hash, err := KeyHash(pub)
+	if err != nil {
+		return err
+	}
+
+	row, _ := m.o.Members.Member(stackID)
+	if row.PublicKey != hash || !row.HasExposedKey(m.o.Members.Cluster().SealKeys) {
+		return nil
+	}
+	return fault.New(fault.Forbidden, "Cannot sign the certificate of node %s: the node must first replace its private key.", stackID)
 }
 
 // checkNoRekey refuses a set-up token while the seal key is being replaced, because the switch would

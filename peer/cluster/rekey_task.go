@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage/leader"
@@ -56,26 +57,45 @@ func (m *Membership) leaderActor() tenancy.Actor {
 // switchSealKey activates the pending key once every member is ready. A member that had missed the next
 // node keys of the others would refuse them all, even to fetch the member list.
 func (m *Membership) switchSealKey(ctx context.Context, by tenancy.Actor, pending trust.KeyEntry) error {
-	responses := m.probeAll(ctx, requestTimeout)
-	ready := RekeyStatus{Generation: pending.Generation, KnowsNextKeys: true}
+	if !m.allReady(ctx, pending.Generation, 0) {
+		return nil
+	}
 
-	for _, row := range m.o.Members.Members() {
-		st := responses.of(row.ServerID)
-		isReady := st != nil && st.Rekey == ready
-		if row.State != registry.Removed && !isReady {
-			return nil
-		}
+	// A member saves which entries are committed only with the next entry that it appends. Without this
+	// record, a member that is killed now could start again without the next keys.
+	record := registry.AuditedAction{Action: "cluster.seal_key.ready", By: by.ForPlatform()}
+	_, recorded, err := m.o.Commands.AuditAction.Do(ctx, m.o.Store, id.New(id.Command), record)
+	if err != nil {
+		return err
+	}
+
+	wait, cancel := context.WithTimeout(ctx, idleInterval)
+	defer cancel()
+	if retry.Poll(wait, afterChange, func() bool { return m.allReady(ctx, pending.Generation, recorded) }) != nil {
+		return nil // the next pass waits for the member
 	}
 
 	args := registry.SealKeySwitch{Generation: pending.Generation, By: by.ForPlatform()}
-	record, index, err := m.o.Commands.SwitchSealKey.Do(ctx, m.o.Store, "", args)
+	switched, index, err := m.o.Commands.SwitchSealKey.Do(ctx, m.o.Store, "", args)
 	if err != nil {
 		return err
 	}
 
 	m.awaitCache(ctx, index)
-	m.log.Info("seal key in use", zap.String("fingerprint", record.SealKeys.Active().Fingerprint))
+	m.log.Info("seal key in use", zap.String("fingerprint", switched.SealKeys.Active().Fingerprint))
 	return nil
+}
+
+// allReady reports whether every member responds, is ready for a generation, and has applied a log entry.
+func (m *Membership) allReady(ctx context.Context, generation int, index uint64) bool {
+	responses := m.probeAll(ctx, requestTimeout)
+	ready := RekeyStatus{Generation: generation, KnowsNextKeys: true}
+
+	return !slices.ContainsFunc(m.o.Members.Members(), func(row registry.Member) bool {
+		st := responses.of(row.ServerID)
+		isReady := st != nil && st.Rekey == ready && st.Applied >= index
+		return row.State != registry.Removed && !isReady
+	})
 }
 
 // replaceExposedCA takes one step towards a CA whose key no former seal key decrypts. It waits neither for

@@ -112,7 +112,7 @@ func (m migrations) resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 		return Cluster{}, err
 	}
 	if r.Why == "restore" {
-		if err := c.abandonAnnouncedKeys(tx, r.By); err != nil {
+		if err := c.abandonAnnouncedKeys(tx); err != nil {
 			return Cluster{}, err
 		}
 	}

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/feature"
@@ -49,7 +50,9 @@ func announceSealKey(tx storage.Tx, a SealKeyAnnouncement) (Cluster, error) {
 		return Cluster{}, fault.New(fault.Conflict, "The cluster has just switched to another seal key; repeat the command.")
 	}
 
-	entry := trust.KeyEntry{Generation: a.Latest + 1, Fingerprint: a.Entry.Fingerprint, Former: a.Entry.Former}
+	entry := a.Entry
+	entry.Generation = a.Latest + 1
+	entry.ActivatedAt = time.Time{}
 	c.SealKeys = append(slices.Clone(c.SealKeys), entry)
 	return c, putSealKeys(tx, &c, a.By, "cluster.seal_key.announce", entry)
 }
@@ -115,14 +118,21 @@ func revokeOtherGenerations(tx storage.Tx, generation int, by tenancy.By) error 
 }
 
 // abandonAnnouncedKeys ends a replacement that was under way in a backup. The restored node has only
-// the active key.
-func (c *Cluster) abandonAnnouncedKeys(tx storage.Tx, by tenancy.By) error {
+// the active key. The join secrets of announced keys are deleted, not revoked, so that the restore can
+// store the machine's secret again.
+func (c *Cluster) abandonAnnouncedKeys(tx storage.Tx) error {
 	if _, isPending := c.SealKeys.Pending(); !isPending {
 		return nil
 	}
 
 	c.SealKeys = c.SealKeys.WithoutAnnounced()
-	return revokeOtherGenerations(tx, c.SealKeys.Active().Generation, by)
+	secrets, err := JoinSecrets(tx)
+	for _, s := range secrets {
+		if trust.GenerationOf(s.Key) > c.SealKeys.Active().Generation {
+			tx.Delete(secretKeys + s.ID)
+		}
+	}
+	return err
 }
 
 // refuseFormerKey keeps a lagging node from storing a new secret that a former seal key decrypts.

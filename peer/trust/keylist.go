@@ -16,6 +16,8 @@ type KeyEntry struct {
 	ActivatedAt time.Time `json:"activated_at,omitzero"`
 	// Former has all former keys, encrypted with this key. It is dropped when the key is replaced.
 	Former []byte `json:"former_sealed,omitempty"`
+	// ExposedAPIIssuer identifies the CA of the API's certificate at the time of the announcement.
+	ExposedAPIIssuer string `json:"exposed_api_issuer,omitempty"`
 }
 
 func (e KeyEntry) isAnnounced() bool { return e.Generation > FirstGeneration && e.ActivatedAt.IsZero() }

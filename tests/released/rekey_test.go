@@ -136,13 +136,29 @@ func TestRekey_Secrets(t *testing.T) {
 	w.callTools(n)
 	wantList(true, "tool_tokens tool.shop", "tool_tokens tool.travel") // a put drops the tokens of client credentials
 
-	w.tenant.Want(t, 204, "DELETE", "/v1/webhooks/whk_one", nil)
-	for toolID, body := range w.tools {
-		w.tenant.Want(t, 200, "PUT", "/v1/tools/"+toolID, body)
+	// Neither do puts that repeat the secrets, as "apply" sends them.
+	putAll := func(replacements ...string) {
+		for toolID, body := range w.tools {
+			w.tenant.Want(t, 200, "PUT", "/v1/tools/"+toolID, strings.NewReplacer(replacements...).Replace(body))
+		}
+		w.putReplaceableSecrets()
+		w.callTools(n)
 	}
-	w.putReplaceableSecrets()
-	w.callTools(n)
-	wantList(false)
+	w.repeatsMarkers = true
+	putAll()
+	wantList(true, "tool_tokens tool.shop", "tool_tokens tool.travel")
+
+	var replacements []string
+	for _, secret := range []*string{&w.header, &w.signingSecret, &w.clientSecret} {
+		former := *secret
+		*secret = harness.Marker()
+		replacements = append(replacements, former, *secret)
+	}
+
+	w.repeatsMarkers = false
+	w.tenant.Want(t, 204, "DELETE", "/v1/webhooks/whk_one", nil)
+	putAll(replacements...)
+	wantList(false, "tool tool.signed") // it keeps its private key
 
 	for value := range firstGenerationValues(admin.Backup(t)) { // the store's files may still have earlier values
 		if !earlier[value] {

@@ -38,6 +38,8 @@ type secretsWorld struct {
 	// markers are the secrets by their fields. visible is no secret, and shows that a search can succeed.
 	markers map[string][]string
 	visible string
+	// repeatsMarkers makes mark return a field's latest marker again.
+	repeatsMarkers bool
 
 	header, signingSecret, clientSecret string
 	// tools are the bodies of puts by the tools' ids.
@@ -60,7 +62,12 @@ func newSecretsWorld(t *testing.T, binary string, members int) *secretsWorld {
 }
 
 // mark returns a new marker for a field.
-func (w *secretsWorld) mark(field string) string { return w.note(harness.Marker(), field) }
+func (w *secretsWorld) mark(field string) string {
+	if former := w.markers[field]; w.repeatsMarkers {
+		return former[len(former)-1]
+	}
+	return w.note(harness.Marker(), field)
+}
 
 // note records a secret as the marker of the fields that carry it.
 func (w *secretsWorld) note(secret string, fields ...string) string {
@@ -209,7 +216,7 @@ func (w *secretsWorld) send(c *harness.Client, method, path, format string, args
 	return a
 }
 
-// putReplaceableSecrets fills the secret fields of stored resources other than tools, with new values each time.
+// putReplaceableSecrets fills the secret fields of stored resources other than tools.
 func (w *secretsWorld) putReplaceableSecrets() {
 	send := w.send
 	s3 := func(schema string) string {
@@ -228,7 +235,9 @@ func (w *secretsWorld) putReplaceableSecrets() {
 	send(admin, "PUT", "/v1/admin/backup-targets/far", `{"backup_target":{"s3":%s}}`, s3("BackupTargetPut.backup_target"))
 
 	webhook := send(tenant, "PUT", "/v1/webhooks/whk_one", `{"webhook":{"url":%q,"events":["agentos.run.failed"]}}`, w.url)
-	w.note(webhook.Str("webhook.secret"), "Webhook.secret")
+	if webhook.Status == http.StatusCreated {
+		w.note(webhook.Str("webhook.secret"), "Webhook.secret")
+	}
 }
 
 // putOtherSecrets fills the secret fields that don't belong to tools.

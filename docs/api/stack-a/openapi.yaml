@@ -9749,7 +9749,7 @@ components:
       required: [fingerprint, loaded, correlation_id]
       properties:
         fingerprint: {type: string, description: Of the new seal key.}
-        loaded: {type: boolean, description: The node's own settings have yielded the key.}
+        loaded: {type: boolean, description: The node's own settings yield the key.}
         join_secret: {type: string, description: A secret with which this node can join again. It is returned only once.}
         correlation_id: {type: string}
     AdminSetupCreated:

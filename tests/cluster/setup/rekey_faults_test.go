@@ -89,6 +89,11 @@ func TestRekey_AbsentMembers(t *testing.T) {
 	c.start()
 	w.wantSettled("fourth")
 
+	untilNewKey, _, _ := strings.Cut(c.node.Output(), "node private key replaced")
+	if got := strings.Count(untilNewKey, "certificate installed"); got != 1 {
+		t.Errorf("got %d certificates, want only that of the new key:\n%s", got, untilNewKey)
+	}
+
 	t.Log("a member has crashed between saving its certificate and renaming its key")
 	c.kill()
 	c.run("cd $ETC/data/trust && mv node.key node.key.5 && cp $XDG_CONFIG_HOME/old.key node.key")
@@ -105,7 +110,8 @@ func TestRekey_AbsentMembers(t *testing.T) {
 		m.start()
 		a.awaitVoters(3)
 	}
-	for _, m := range w.members { // with the active key, the command only renews the join secret
+	a.await("agentos cluster status --secrets | grep 'api_tls_key_file  *true'") // the API's CA is still the same
+	for _, m := range w.members {                                                // with the active key, the command only renews the join secret
 		m.await("agentos cluster rekey fifth | grep '" + replaced + "'")
 	}
 	w.wantSettled("fifth")
@@ -127,6 +133,24 @@ func TestRekey_AbsentMembers(t *testing.T) {
 	b.run("cp fifth/seal.key $ETC/keys")
 	b.start()
 	a.await("agentos cluster status | grep 'stk_b.*different seal key'")
+
+	t.Log("the command repairs a key file that was reverted, also while the node still has the key")
+	for range 2 {
+		b.run("cp fifth/seal.key $ETC/keys && agentos cluster rekey sixth && cmp sixth/seal.key $ETC/keys/seal.key")
+	}
+	w.wantSettled("sixth")
+
+	t.Log("a backup from before a switch is restored on a machine that has the new key")
+	w.generate("seventh")
+	a.run("agentos cluster rekey seventh && agentos backup --out last.backup")
+	for _, m := range w.members {
+		m.kill()
+	}
+	a.run("rm -r $ETC/data && cp sixth/seal.key $ETC/keys && agentos restore --from last.backup --config $ETC/node.yaml")
+	a.start()
+	a.await("agentos status")
+	a.run("agentos cluster secret list | grep jsc_ | grep stk_a | grep -v '[0-9]Z .*[0-9]Z'")
+	a.run("agentos cluster rekey seventh", replaced)
 }
 
 // TestRekey_Kills kills the command, its node or the leader at random moments of each replacement.

@@ -135,6 +135,7 @@ func TestHowTo_RecoverFromLeak(t *testing.T) {
 		}
 	}
 
+	a.run("! agentos cluster status --secrets | grep true")
 	a.wantSecrets(w.members...)
 	a.wantNoJoin("--join-secret-file leaked/keys/join.secret --stack-id stk_a", "was revoked")
 	a.wantNoJoin("--join-token-file join.token --stack-id stk_x", "does not match the fingerprint")
