@@ -50,6 +50,9 @@ func TestMetrics_Documented(t *testing.T) {
 	w.Root.Want(t, 201, "PUT", "/v1/admin/backup-targets/measured", object{"backup_target": object{"directory": t.TempDir()}})
 	defer func() { w.Root.Want(t, 204, "DELETE", "/v1/admin/backup-targets/measured", nil) }()
 
+	w.Want(t, 201, "PUT", "/v1/federation/routes/rte_blocked",
+		`{"route":{"match":{"labels":{"team":"blocked"}},"targets":[{"organization":"umbrella"}]}}`)
+
 	documented := documentedMetrics(t)
 	served := map[string]string{}
 	admin := harness.NewClient(suite.Shared(t).Node().AdminURL, "")

@@ -4686,7 +4686,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ClusterSecretList"}
               examples:
-                secrets: {externalValue: examples/cluster-secrets.response.json}
+                secrets: {externalValue: examples/cluster-secrets-list.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -9934,6 +9934,7 @@ components:
       required: [secrets, correlation_id]
       properties:
         secrets: {type: array, items: {$ref: "#/components/schemas/ListedSecret"}}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ListedSecret:
       type: object
