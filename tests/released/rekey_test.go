@@ -176,10 +176,8 @@ func (m manifest) forgetOwnCA(t *testing.T) {
 			continue
 		}
 
-		delete(response, "ca_fingerprint")
-		if receipt, ok := response["receipt"].(map[string]any); ok {
-			delete(receipt, "signatures")
-			delete(receipt, "proof")
+		for _, field := range []string{"ca_fingerprint", "signatures", "proof"} {
+			delete(response, field)
 		}
 
 		body, err := json.Marshal(response)
