@@ -136,7 +136,7 @@ func (d *Directory) IssueKey(ctx context.Context, by Actor, tenantID string, c K
 		err = key.withinRightsOf(by.Auth)
 	}
 	if err == nil {
-		err = RequireRoles(ctx, d.store, key.Roles)
+		err = RequireRights(ctx, d.store, key.Roles, key.Scopes)
 	}
 	if err != nil {
 		return nil, false, 0, err

@@ -33,10 +33,14 @@ func (d *Directory) ViewFor(auth *Auth, tenantID string) (*Auth, error) {
 	return acting, nil
 }
 
-// RequireRoles returns fault.UnsupportedCapability if a member of the cluster may not know one of the roles.
-func RequireRoles(ctx context.Context, store storage.Store, roles []Role) error {
-	if !slices.Contains(roles, RolePlatformViewer) {
-		return nil
+// RequireRights returns fault.UnsupportedCapability if a member of the cluster may not know one of the
+// roles or scopes. Such a member would refuse to revoke the credential.
+func RequireRights(ctx context.Context, store storage.Store, roles []Role, scopes []Scope) error {
+	switch {
+	case slices.Contains(roles, RolePlatformViewer):
+		return store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return feature.Viewers.Require(s) })
+	case slices.Contains(scopes, GrantsWrite):
+		return store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return feature.GrantDefinitions.Require(s) })
 	}
-	return store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return feature.Viewers.Require(s) })
+	return nil
 }

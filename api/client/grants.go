@@ -40,6 +40,8 @@ type OfferDefinition struct {
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
 	// SharedNamespaces are those that the buyer's runs may share with other runs.
 	SharedNamespaces []string `json:"shared_namespaces,omitzero"`
+	// KeepGrant lets other grants allow the agent without an offer.
+	KeepGrant bool `json:"keep_grant,omitempty"`
 }
 
 // OfferAnnouncement has the terms that replace those of an OfferDefinition at a later time.

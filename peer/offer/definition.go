@@ -47,6 +47,8 @@ type Definition struct {
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
 	// SharedNamespaces are nil unless the operator consents to sharing memory.
 	SharedNamespaces []string `json:"shared_namespaces,omitzero"`
+	// KeepGrant lets other grants allow the agent without an offer.
+	KeepGrant bool `json:"keep_grant,omitempty"`
 }
 
 // Announcement is registry.AnnouncedTerms in a Definition.
@@ -167,11 +169,6 @@ func (d *GrantDefinition) validate() error {
 
 	if len(slices.Compact(slices.Sorted(slices.Values(d.Agents)))) < len(d.Agents) {
 		return fault.Invalid("grant.agents", "grant.agents must not name an agent twice.")
-	}
-	if d.Scopes != nil && len(d.Offers) > 0 {
-		if missing := (&registry.Grant{Scopes: d.Scopes}).MissingScope(); missing != "" {
-			return fault.Invalid("grant.scopes", "grant.scopes must include %s for the offers; or omit scopes.", missing)
-		}
 	}
 	return cmp.Or(validJournal("grant.journal", d.Journal), tenancy.CheckManagedBy("grant.managed_by", d.ManagedBy))
 }

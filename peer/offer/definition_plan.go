@@ -52,9 +52,17 @@ func (w *grantWriter) review() error {
 	}
 
 	for _, o := range w.former.offers {
-		if o.GrantedBy(&w.former.peering) {
+		if w.next.Allows(o.AgentID) {
 			w.reviewPrice(o.AgentID, o.At(w.tx.Now()))
 		}
+	}
+
+	if missing := w.next.MissingScope(); missing != "" && len(w.Grant.Offers) > 0 {
+		report := w.notice
+		if w.former.sellsRuns() {
+			report = w.warn
+		}
+		report("The buyer can't use the offers, because grant.scopes lacks %s.", missing)
 	}
 
 	for _, d := range w.Grant.Offers {
@@ -80,7 +88,7 @@ func (w *grantWriter) review() error {
 func (w *grantWriter) reviewPrice(agentID string, before registry.Conditions) {
 	d := w.Grant.offerOf(agentID)
 	if d == nil {
-		if before.Terms.Priced() && slices.Contains(w.Grant.Agents, agentID) {
+		if charges(&before) && slices.Contains(w.Grant.Agents, agentID) {
 			w.warn("This makes %s free: it loses its offer, but stays in grant.agents.", agentID)
 		}
 		return
@@ -106,5 +114,37 @@ func (w *grantWriter) reviewPrice(agentID string, before registry.Conditions) {
 	if dropped || before.Announced.Terms.Exceeds(eventual) {
 		w.warn("This cancels the announced price of %s, %s from %s.", agentID, before.Announced.Terms.Price(),
 			before.Announced.From.Format(time.RFC3339))
+		return
 	}
+
+	later := after.Announced != nil && after.Announced.From.After(before.Announced.From)
+	if later && before.Announced.Terms.Exceeds(&after.Terms) {
+		w.warn("This postpones the price rise of %s from %s to %s.", agentID, before.Announced.From.Format(time.RFC3339),
+			after.Announced.From.Format(time.RFC3339))
+	}
+}
+
+// charges reports whether c has a price, now or by announcement.
+func charges(c *registry.Conditions) bool {
+	return c.Terms.Priced() || c.Announced != nil && c.Announced.Terms.Priced()
+}
+
+// checkPlannedAgent refuses the offer of an agent that is yet to be created, if the stored grant would
+// give that agent away until the offer is stored.
+func (w *grantWriter) checkPlannedAgent(o *registry.Offer) error {
+	runnable := w.former.sellsRuns() && w.former.allows(o.AgentID)
+	revealsJournal := o.Journal == registry.JournalWithheld && !w.former.grant.Withholds()
+	restricts := charges(&o.Conditions) || revealsJournal
+	if !runnable || !restricts {
+		return nil
+	}
+
+	_, err := w.agents.Agent(w.tx, o.TenantID, o.AgentID)
+	if !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	return fault.New(fault.Conflict,
+		"Cannot create and offer %s together: the stored grant already covers that agent, so the buyer could run it "+
+			"before the offer applies. First apply a grant whose agents have neither '*' nor %s.", o.AgentID, o.AgentID).
+		With("field", "offer.agent_id")
 }

@@ -151,15 +151,13 @@ func (w *grantWriter) defineGrant() error {
 	return registry.ChooseScopes(w.tx, &w.former.peering, w.next)
 }
 
-// withdrawMissing deletes the offers that the definition lacks, except those that are on sale neither
-// before nor after the put.
+// withdrawMissing deletes the offers that the definition lacks, except those whose agents the grant
+// covers neither before nor after the put.
 func (w *grantWriter) withdrawMissing() error {
-	after := registry.Peering{Exports: []registry.Grant{w.next}}
-
 	for _, o := range w.former.offers {
-		onSale := o.GrantedBy(&w.former.peering) || o.GrantedBy(&after)
+		covered := w.former.allows(o.AgentID) || w.next.Allows(o.AgentID)
 		switch {
-		case w.Grant.offerOf(o.AgentID) != nil, !onSale:
+		case w.Grant.offerOf(o.AgentID) != nil, !covered:
 			continue
 		case !w.Prune:
 			return fault.New(fault.Conflict,
@@ -218,9 +216,22 @@ func (w *grantWriter) putOffer(d *Definition) error {
 		}
 	}
 
+	if stored != nil && o.KeepGrant && !stored.KeepGrant {
+		// An export says keep_grant for the sake of other clusters, which is no reason to drop the guard here.
+		bypassed, err := freeAgents{}.bypass(w.tx, stored)
+		if err != nil {
+			return err
+		}
+		o.KeepGrant = !bypassed
+	}
+
 	if slices.Contains(w.planned, d.AgentID) {
 		w.keepMemoryScopes()
-	} else if err := cmp.Or(w.checkTerms(o, stored), w.checkMemory(o, stored)); err != nil {
+		err = w.checkPlannedAgent(o)
+	} else {
+		err = cmp.Or(w.checkTerms(o, stored), w.checkMemory(o, stored))
+	}
+	if err != nil {
 		return err
 	}
 
@@ -235,7 +246,7 @@ func (w *grantWriter) defineOffer(d *Definition, stored *registry.Offer) *regist
 	p, now := &w.former.peering, w.tx.Now()
 	o := &registry.Offer{
 		TenantID: w.By.TenantID, AgentID: d.AgentID, PeeringID: p.ID, Organization: p.Organization,
-		PartnerTenantID: w.next.TenantID, KeepGrant: w.Grant.coversAllAgents(), CreatedAt: now,
+		PartnerTenantID: w.next.TenantID, CreatedAt: now,
 	}
 	o.ID = o.OfferID()
 	if stored != nil {
@@ -245,6 +256,7 @@ func (w *grantWriter) defineOffer(d *Definition, stored *registry.Offer) *regist
 	o.Conditions = d.conditions().At(now)
 	o.Listed = d.Listed
 	o.Stream = d.Stream
+	o.KeepGrant = d.KeepGrant
 	o.FixedSchema = cmp.Or(d.FixedSchema, new(true))
 	o.UpdatedAt = now
 

@@ -107,8 +107,14 @@ func (s *storedGrant) offerOf(agentID string) *registry.Offer {
 	return new(s.offers[i])
 }
 
-// showGrant returns the definition of a grant, always with its scopes. It omits the offers that the
-// grant doesn't allow, because they aren't on sale.
+// allows reports whether the grant exists and covers an agent, even if its scopes have paused the buyer.
+func (s *storedGrant) allows(agentID string) bool { return s.exists && s.grant.Allows(agentID) }
+
+// sellsRuns reports whether the grant exists and has the scopes that runs need.
+func (s *storedGrant) sellsRuns() bool { return s.exists && s.grant.MissingScope() == "" }
+
+// showGrant returns the definition of a grant, always with its scopes. It omits the offers of agents
+// that the grant doesn't cover, because they aren't on sale.
 func (c *Commands) showGrant(r storage.Reader, s *storedGrant, now time.Time) (*GrantDefinition, error) {
 	g := &s.grant
 	d := &GrantDefinition{
@@ -117,7 +123,7 @@ func (c *Commands) showGrant(r storage.Reader, s *storedGrant, now time.Time) (*
 	}
 
 	for i := range s.offers {
-		if !s.offers[i].GrantedBy(&s.peering) {
+		if !s.allows(s.offers[i].AgentID) {
 			continue
 		}
 		shown, err := c.showOffer(r, &s.offers[i], now)
@@ -147,7 +153,7 @@ func (c *Commands) showOffer(r storage.Reader, o *registry.Offer, now time.Time)
 	present := o.At(now)
 	d := Definition{
 		AgentID: o.AgentID, Terms: showTerms(present.Terms), Announced: showAnnouncement(present.Announced),
-		Listed: o.Listed, Stream: o.Stream,
+		Listed: o.Listed, Stream: o.Stream, KeepGrant: o.KeepGrant,
 	}
 	if present.Journal == registry.JournalFull {
 		d.Journal = registry.JournalFull
@@ -174,11 +180,39 @@ func (c *Commands) showOffer(r storage.Reader, o *registry.Offer, now time.Time)
 	return d, nil
 }
 
-// canonicalGrant is showGrant without the scopes if those follow from the offers.
-func (c *Commands) canonicalGrant(r storage.Reader, s *storedGrant, now time.Time) (*GrantDefinition, error) {
+// freeAgents remembers for one tenant's agents whether any grant allows them without an offer.
+type freeAgents map[string]bool
+
+// bypass reports whether a grant allows the agent of o without the restrictions of any offer. Another
+// cluster accepts that grant only if o has KeepGrant.
+func (f freeAgents) bypass(r storage.Reader, o *registry.Offer) (bool, error) {
+	if !o.Restrictive() {
+		return false, nil
+	}
+	if free, known := f[o.AgentID]; known {
+		return free, nil
+	}
+
+	partners, err := registry.GrantsWithoutOffer(r, o.TenantID, o.AgentID)
+	f[o.AgentID] = len(partners) > 0
+	return f[o.AgentID], err
+}
+
+// canonicalGrant is showGrant without the scopes if those follow from the offers, and with KeepGrant
+// wherever the tenant's other grants need it.
+func (c *Commands) canonicalGrant(r storage.Reader, s *storedGrant, free freeAgents, now time.Time) (*GrantDefinition, error) {
 	d, err := c.showGrant(r, s, now)
 	if err != nil {
 		return nil, err
+	}
+
+	for i := range d.Offers {
+		defined := &d.Offers[i]
+		bypassed, err := free.bypass(r, s.offerOf(defined.AgentID))
+		if err != nil {
+			return nil, err
+		}
+		defined.KeepGrant = defined.KeepGrant || bypassed
 	}
 
 	derived := s.grant
@@ -210,7 +244,7 @@ func (s *Seller) GetGrant(ctx context.Context, read storage.Read, tenantID, gran
 		index = r.Index()
 		stored, err := getGrant(r, tenantID, grantID)
 		if err == nil {
-			d, err = s.commands.canonicalGrant(r, stored, time.Now())
+			d, err = s.commands.canonicalGrant(r, stored, freeAgents{}, time.Now())
 		}
 		return err
 	})
@@ -226,6 +260,7 @@ func (s *Seller) ListGrants(ctx context.Context, read storage.Read, tenantID str
 			return err
 		}
 
+		free := freeAgents{}
 		for _, p := range peerings {
 			for _, g := range p.Exports {
 				if g.LocalTenantID != tenantID {
@@ -235,7 +270,7 @@ func (s *Seller) ListGrants(ctx context.Context, read storage.Read, tenantID str
 				if err != nil {
 					return err
 				}
-				d, err := s.commands.canonicalGrant(r, stored, time.Now())
+				d, err := s.commands.canonicalGrant(r, stored, free, time.Now())
 				if err != nil {
 					return err
 				}

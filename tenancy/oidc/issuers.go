@@ -178,7 +178,7 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 		return nil, false, 0, err
 	}
 	for _, r := range i.Rules {
-		if err := tenancy.RequireRoles(ctx, s.o.Store, r.Roles); err != nil {
+		if err := tenancy.RequireRights(ctx, s.o.Store, r.Roles, r.Scopes); err != nil {
 			return nil, false, 0, err
 		}
 	}

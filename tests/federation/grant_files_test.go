@@ -109,6 +109,8 @@ func TestGrantFiles(t *testing.T) {
 		{"concurrent edit", (*salesFiles).conflictWithEdit},
 		{"rights", (*salesFiles).stayInTenant},
 		{"old files", (*salesFiles).warnOfOldFiles},
+		{"paused buyer", (*salesFiles).keepPriceOfPausedBuyer},
+		{"all agents", (*salesFiles).sellUnderAllAgents},
 		{"memory", (*salesFiles).consentToMemory},
 		{"prune", (*salesFiles).prune},
 		{"bad input", (*salesFiles).refuseBadInput}, // last: it revokes the peering
@@ -210,14 +212,17 @@ const sharingAgent = `{"agent":{"tool_ids":["tool.kv.get","tool.kv.put"],"memory
 
 // moveToNewCluster applies an export to another seller, and compares what the buyer sees and pays.
 func (s *salesFiles) moveToNewCluster(t *testing.T) {
+	s.administer(t, "grants put acme/zz_free --agents agt_x") // its file is applied after that of the offer
 	s.add(t, true, "agt_x", "--per-run", "0.02", "--per-million-in", "3", "--per-million-out", "15", "--budget", "5/day")
 	s.add(t, true, "agt_x", "--per-run", "0.04", "--per-million-in", "3", "--per-million-out", "15", "--from", "2099-03-01")
 	operate(t, s.globex.Nodes[0], s.seller.Key, 0, "export", s.dir)
+	operate(t, s.globex.Nodes[0], s.seller.Key, 0, "diff", "-f", s.dir, "--exit-code")
 
 	initech := newFirm(t, "initech", 1)
 	invite(t, s.acme.Admin(t, 0), initech.admin)
 	job := jobKey(t, harness.NewTenant(t, initech.admin, nil))
-	mentions(t, initech.runsAs(job.Key, 0, "apply", "-f", s.dir, "--strict"), "created agent agt_x", "created grant "+s.id())
+	mentions(t, initech.runsAs(job.Key, 0, "apply", "-f", s.dir, "--strict"), "created agent agt_x", "created grant "+s.id(),
+		"created grant acme/zz_free")
 
 	var sales [2]string
 	for i, seller := range []string{"globex", "initech"} {
@@ -387,6 +392,9 @@ func (s *salesFiles) warnOfOldFiles(t *testing.T) {
 		{"offers: [{agent_id: agt_x, terms: {per_run_usd: 0.01}, " + announced + "}]", 2, "lowers the price of agt_x from $0.02"},
 		{"offers: [{agent_id: agt_x, terms: {per_run_usd: 0.02}}]", 2, "cancels the announced price of agt_x"},
 		{"offers: [{agent_id: agt_x, terms: {per_run_usd: 0.03}}]", 0, "rises at once"},
+		{strings.Replace(unchanged, "2099-03", "2099-04", 1), 2, "postpones the price rise of agt_x"},
+		{strings.Replace(unchanged, "2099-03", "2099-02", 1), 0, "2099-02-01"},
+		{"scopes: [runs:read], " + unchanged, 2, "grant.scopes lacks runs:create"},
 		{"agents: [agt_x]", 2, "makes agt_x free"},
 		{"agents: ['*'], " + unchanged, 0, `+ agents: ["*"]`},
 		{"agents: ['*']", 5, "Cannot withdraw the offer of agt_x"},
@@ -394,6 +402,46 @@ func (s *salesFiles) warnOfOldFiles(t *testing.T) {
 		s.define(t, row.fields)
 		mentions(t, s.run(t, row.code, "diff --strict --prune"), row.want)
 	}
+}
+
+// keepPriceOfPausedBuyer checks that an offer which isn't on sale at present doesn't become free unnoticed.
+func (s *salesFiles) keepPriceOfPausedBuyer(t *testing.T) {
+	s.define(t, "offers: [{agent_id: agt_x, terms: {per_run_usd: 0.02}}, "+
+		"{agent_id: agt_y, terms: {}, announced: {from: 2099-03-01, terms: {per_run_usd: 1}}}]")
+	s.run(t, 0, "apply --strict")
+	s.administer(t, "grants put %s --agents agt_x --scopes runs:read", s.id())
+
+	exported := t.TempDir()
+	operate(t, s.globex.Nodes[0], s.job.Key, 0, "export", exported)
+	operate(t, s.globex.Nodes[0], s.job.Key, 0, "diff", "-f", exported, "--exit-code")
+	text, _ := os.ReadFile(filepath.Join(exported, "grants", s.id()+".yaml"))
+	if !strings.Contains(string(text), "per_run_usd: 0.02") || strings.Contains(string(text), "agents:") {
+		t.Errorf("want agt_x with its price, and no free agents:\n%s", text)
+	}
+
+	s.define(t, "agents: [agt_x, agt_y]")
+	mentions(t, s.run(t, 2, "apply --prune --yes-really --strict"), "makes agt_x free", "makes agt_y free")
+}
+
+// sellUnderAllAgents checks that a grant for all agents gives away no agent that has a price.
+func (s *salesFiles) sellUnderAllAgents(t *testing.T) {
+	const offer = "offers: [{agent_id: agt_x, terms: {per_run_usd: 1}}"
+	s.define(t, "agents: ['*'], "+offer+"]")
+	s.run(t, 0, "apply")
+
+	s.writeFile(t, "agent.yaml", "agent: {agent_id: agt_new}")
+	s.define(t, "agents: ['*'], "+offer+", {agent_id: agt_new, terms: {per_run_usd: 1}}]")
+	mentions(t, s.run(t, 5, "apply"), "Cannot create and offer agt_new together")
+	s.seller.Want(t, 404, "GET", "/v1/agents/agt_new", nil)
+
+	s.define(t, "agents: ['*'], "+offer+", {agent_id: agt_new, terms: {}}]")
+	s.run(t, 0, "diff")
+
+	const free = "/v1/federation/grants/acme/tnt_free"
+	s.job.Want(t, 409, "PUT", free, harness.JSON(`{"grant":{"agents":["agt_x"]}}`))
+	s.define(t, "offers: [{agent_id: agt_x, terms: {per_run_usd: 1}, keep_grant: true}]")
+	s.run(t, 0, "apply")
+	s.job.Want(t, 201, "PUT", free, harness.JSON(`{"grant":{"agents":["agt_x"]}}`))
 }
 
 // consentToMemory checks that a file consents only to the namespaces that it names.
@@ -481,7 +529,6 @@ func (s *salesFiles) refuseBadInput(t *testing.T) {
 		{s.id(), offer("terms: {}\n      share_memory: true"), 2, "share_memory"},
 		{s.id(), offer("terms: {}\n      announced: {from: March, terms: {}}"), 2, "offers[0].announced.from"},
 		{s.id(), offer("terms: {}\n    - {agent_id: agt_x, terms: {}}"), 2, "offers[1].agent_id repeats agt_x"},
-		{s.id(), offer("terms: {}\n  scopes: [runs:read]"), 2, "must include runs:create"},
 		{s.id(), "offers: [" + strings.Repeat("{agent_id: agt_x, terms: {}}, ", 201) + "]", 2, "at most 200 offers"},
 		{s.id(), "offers: [{agent_id: agt_typo, terms: {}}]", 2, "no agent agt_typo"},
 		{s.id(), "scopes: [tenants:admin]", 2, "can't be granted"},

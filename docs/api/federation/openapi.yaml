@@ -4456,6 +4456,7 @@ components:
         stream: {type: boolean, description: "Sends the text of answers while it is generated, also if the journal is withheld."}
         fixed_schema: {type: boolean, default: true, description: Answers must also fit the agent's own output schema.}
         shared_namespaces: {type: array, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "The namespaces of memory that the buyer's runs may share with other runs. If the agent shares another, the put is 409."}
+        keep_grant: {type: boolean, description: "Lets other grants allow the agent without an offer. A get and a list also report it while another grant does so."}
     GrantDefinition:
       type: object
       description: A grant to one tenant of a peer, with its offers. A get and a list omit the values that are defaults.
@@ -4464,7 +4465,7 @@ components:
         grant_id: {type: string, description: "The buyer, as `ORGANISATION/TENANT`."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
-        scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact, and must include `runs:create` and `runs:read` if there are offers."}
+        scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
         quotas: {$ref: "#/components/schemas/GrantQuotas"}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
@@ -4481,7 +4482,7 @@ components:
             grant_id: {type: string, description: "May be left out; else it is the one in the path."}
             tenant_id: {type: string, description: "May be left out; else it is the caller's own."}
             agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
-            scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact, and must include `runs:create` and `runs:read` if there are offers."}
+            scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
             quotas: {$ref: "#/components/schemas/GrantQuotas"}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}

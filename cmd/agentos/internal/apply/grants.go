@@ -29,13 +29,21 @@ func (o *object) checkID() error {
 		o.noun, o.kind.IDField, id.MaxLen)
 }
 
-// listGrants adds the tenant's grants to list. A member of the previous release doesn't serve them.
-func listGrants(ctx context.Context, c *client.Client, list *[]storedObject) error {
-	err := listKind(ctx, nounGrant, c.Grants(), list, nil)
-	if fault.Is(err, fault.NotFound) {
-		return nil
+// listWithGrants is listObjects followed by the tenant's grants. A member of the previous release
+// doesn't serve those.
+func listWithGrants(ctx context.Context, a *cli.App, c *client.Client) ([]storedObject, error) {
+	list, err := listObjects(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	return err
+
+	err = listKind(ctx, nounGrant, c.Grants(), &list, nil)
+	if fault.Is(err, fault.NotFound) {
+		a.Say("warning: grants and their offers are neither exported nor pruned, because this node doesn't serve them; " +
+			"run the command again when all nodes are upgraded")
+		return list, nil
+	}
+	return list, err
 }
 
 // checkGrantScope refuses to begin with changes that would stop at the first grant. A plan of a stored

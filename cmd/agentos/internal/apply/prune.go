@@ -18,7 +18,7 @@ type storedObject struct {
 	all members
 }
 
-// listObjects returns the tenant's own objects, in the order of the kinds.
+// listObjects returns the tenant's own objects except for its grants, in the order of the kinds.
 func listObjects(ctx context.Context, c *client.Client) (list []storedObject, err error) {
 	err = errors.Join(
 		listKind(ctx, nounRuleset, c.Rulesets(), &list, func(r *client.Ruleset) bool { return r.CreatedAt != nil }),
@@ -27,7 +27,6 @@ func listObjects(ctx context.Context, c *client.Client) (list []storedObject, er
 		listKind(ctx, nounRoute, c.Routes(), &list, nil),
 		listKind(ctx, nounSchedule, c.Schedules(), &list, nil),
 		listKind(ctx, nounWebhook, c.Webhooks(), &list, nil),
-		listGrants(ctx, c, &list),
 	)
 	return list, err
 }
@@ -51,7 +50,7 @@ func listKind[T any](ctx context.Context, noun string, from *client.List[T], lis
 // refuses them all if one of those objects is still in use.
 func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 	c := s.c.With(client.Call{Consistency: client.Linearizable})
-	stored, err := listObjects(ctx, c)
+	stored, err := listWithGrants(ctx, s.a, c)
 	if err != nil {
 		return err
 	}
