@@ -12,7 +12,7 @@ func nonEditingVerbs() []string {
 	return strings.Fields(`accept add adjust answer apply approve backends bash cancel certificate chat check compare config context
 		create debug decline delete deletions deliveries deny diff disable down drain enable explain export finalize fish
 		forget get import init introduce join list load login logins logout logs members move nuke pause ping powershell prune
-		reattach recover redeliver redeploy refresh release remove replay request restart restore resume retire-ca retry revert
+		reattach recover redeliver redeploy refresh rekey release remove replay request restart restore resume retire-ca retry revert
 		revisions rotate rotate-ca rotate-gossip-key run search serve statement status suspend test test-alert transfer trigger
 		unload up usage use validate verify version watch whoami zsh`)
 }
