@@ -122,6 +122,7 @@ func TestHowTo_RecoverFromLeak(t *testing.T) {
 	for _, key := range []string{"acme_keys/admin.key", "acme_keys/owner.key", "acme_keys/tnt_main.key", "planted.key"} {
 		a.want(4, "agentos whoami --key-file "+key)
 	}
+	a.want(4, "agentos status --key-file acme_keys/admin.key")
 	a.want(7, "agentos whoami --ca-file leaked/keys/api-ca.crt", "certificate")
 	a.run("test ! -e $ETC/api-ca.pem && test $(grep -c BEGIN $XDG_CONFIG_HOME/agentos/acme/api-ca.crt) = 1")
 

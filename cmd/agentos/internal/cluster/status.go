@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/retry"
@@ -40,6 +41,10 @@ func Status(ctx context.Context, a *cli.App) error {
 		return reportCluster(a, c, view, printCluster)
 	})
 	if listed {
+		return err
+	}
+
+	if fault.Is(err, fault.Unauthorized) { // a script must notice that its key was revoked
 		return err
 	}
 

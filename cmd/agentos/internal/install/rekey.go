@@ -264,12 +264,14 @@ func (s *session) replaceAPICA(view *client.Cluster, ca *production.CA) error {
 
 	own, err := s.readCA("")
 	isNewCA := err == nil && own != nil && slices.Equal(own.Certificate(), ca.Certificate())
-	if isNewCA {
+	if isNewCA || !s.m.Has(production.APICA) {
 		return nil
 	}
+
 	if err := s.m.Remove(production.APICA); err != nil {
 		return fmt.Errorf("failed to delete the API's former CA: %w", err)
 	}
+	s.say("deleted the API's former CA %s; from now on, pass the new one to cluster add as --api-ca", s.m.Path(production.APICA))
 	return nil
 }
 

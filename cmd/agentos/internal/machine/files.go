@@ -121,13 +121,9 @@ func (m *Machine) Write(name string, data []byte, readers Readers) error {
 	return nil
 }
 
-// Remove deletes a file of the configuration directory, if the file exists.
+// Remove deletes a file of the configuration directory.
 func (m *Machine) Remove(name string) error {
-	err := os.Remove(m.Path(name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	if err := os.Remove(m.Path(name)); err != nil {
 		return err
 	}
 
