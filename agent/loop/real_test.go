@@ -106,6 +106,7 @@ func newNode(tb testing.TB, quotas string) *node {
 	}
 	tb.Cleanup(func() {
 		n.store.Close()
+		n.memory.Close()
 		n.runs.Close()
 		n.hub.Close()
 		n.tenants.Close()
