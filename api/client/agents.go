@@ -228,10 +228,14 @@ func (c *Client) Memories(namespace string) *List[Memory] {
 
 // PutMemory stores a value, which may be any JSON, with optional metadata that searches can filter by.
 func (c *Client) PutMemory(ctx context.Context, namespace, key string, value json.RawMessage, metadata map[string]any) (*Memory, error) {
-	body := map[string]any{"value": value}
-	if metadata != nil {
-		body["metadata"] = metadata
+	body, err := verbatim(struct {
+		Value    json.RawMessage `json:"value"`
+		Metadata map[string]any  `json:"metadata,omitzero"`
+	}{value, metadata})
+	if err != nil {
+		return nil, err
 	}
+
 	return change[Memory](ctx, c, http.MethodPut, "memory", "/v1/memory/{ns}/{key}", body, namespace, key)
 }
 

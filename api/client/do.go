@@ -151,6 +151,9 @@ func encodeBody(body any) ([]byte, error) {
 	return json.Marshal(body)
 }
 
+// verbatim encodes a body that contains raw JSON, so that encodeBody adds no escapes to that either.
+func verbatim(body any) (json.RawMessage, error) { return rawjson.Marshal(body) }
+
 // notice calls report once if a call is still unfinished after Notice. end stops that; it waits for a call in
 // progress, so that report is never called concurrently.
 func notice(report func()) (end func()) {

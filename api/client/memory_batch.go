@@ -22,7 +22,13 @@ type MemoryChange struct {
 // It returns how many of the first were applied: send the rest again. If the first change fails,
 // it returns that error.
 func (c *Client) BatchMemory(ctx context.Context, namespace string, changes []MemoryChange) (applied int, err error) {
-	body := map[string][]MemoryChange{"changes": changes}
+	body, err := verbatim(struct {
+		Changes []MemoryChange `json:"changes"`
+	}{changes})
+	if err != nil {
+		return 0, err
+	}
+
 	count, err := change[int](ctx, c, http.MethodPost, "applied", "/v1/memory/{ns}:batch", body, namespace)
 	if err != nil {
 		return 0, err

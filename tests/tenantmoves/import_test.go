@@ -39,6 +39,8 @@ agent: {agent_id: agt_report, name: Report, model_ref: 'tier:fast', tool_ids: [t
 	const exact = `{"z":12345678901234567890,"a":1.50,"html":"<b>&</b>","none":null}`
 	remember(t, n.Tenant, "notes/exact", exact)
 	remember(t, n.Tenant, "notes/changed", `{"open":null}`)
+	remember(t, n.Tenant, "pair/first", exact) // two absent values are imported as a batch
+	remember(t, n.Tenant, "pair/second", exact)
 
 	search := func() any {
 		return n.Want(t, 200, "POST", "/v1/memory/manual:search", harness.JSON(`{"query":"free shipping and refunds"}`)).At("results")
@@ -51,7 +53,10 @@ agent: {agent_id: agt_report, name: Report, model_ref: 'tier:fast', tool_ids: [t
 
 	n.run(t, 0, "memory", "unload", "manual", "--yes-really")
 	n.run(t, 0, "apply", "-f", "kept.yaml", "--set", "shop", "--prune", "--yes-really")
-	n.Want(t, 204, "DELETE", "/v1/memory/notes/exact", nil)
+	absent := []string{"notes/exact", "pair/first", "pair/second"}
+	for _, path := range absent {
+		n.Want(t, 204, "DELETE", "/v1/memory/"+path, nil)
+	}
 	remember(t, n.Tenant, "notes/changed", `{}`)
 	remember(t, n.Tenant, "notes/newer", `"newer"`)
 
@@ -66,7 +71,7 @@ agent: {agent_id: agt_report, name: Report, model_ref: 'tier:fast', tool_ids: [t
 	})
 
 	neighbour.writesNothing(t, func() {
-		n.importFrom(t, dir, 0, only...).says("memory 4 0 0 1 0", "tool 1 0 0 0 0", "agent 1 0 1 0 0", "differs in memory/notes")
+		n.importFrom(t, dir, 0, only...).says("memory 6 0 0 1 0", "tool 1 0 0 0 0", "agent 1 0 1 0 0", "differs in memory/notes")
 	})
 	n.writesNothing(t, func() {
 		neighbour.run(t, 4, "tenants", "import", n.ID, "--from", dir, "--only", "memory", "--overwrite")
@@ -74,7 +79,9 @@ agent: {agent_id: agt_report, name: Report, model_ref: 'tier:fast', tool_ids: [t
 
 	wantEqual(t, "the search results", search(), wantResults)
 	wantEqual(t, "the definitions", definitions(t, n.Tenant), wantDefinitions)
-	wantValue(t, n, "notes/exact", exact)
+	for _, path := range absent {
+		wantValue(t, n, path, exact)
+	}
 	wantValue(t, n, "notes/changed", `{}`)
 
 	n.importFrom(t, dir, 0, "--only", "memory/notes", "--overwrite").says("memory 0 1 1 0 0")
