@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -198,7 +199,7 @@ func TestIndex_EqualsRebuilt(t *testing.T) {
 			Keys:    rapid.SampledFrom([]int{3, 100}).Draw(r, "keys"),
 			Delay:   rapid.SampledFrom([]time.Duration{time.Microsecond, time.Millisecond}).Draw(r, "delay"),
 			Purge:   rapid.SampledFrom([]time.Duration{0, time.Hour}).Draw(r, "purge"),
-			Behind:  1 << 20, Wait: time.Minute,
+			Behind:  1 << 20, Patience: time.Millisecond, Wait: time.Minute,
 		}}
 		h.member.start()
 		defer func() { h.member.stop() }()
@@ -405,6 +406,7 @@ func TestIndex_Lags(t *testing.T) {
 
 		proceed := make(chan struct{})
 		m := &member{Store: w.store, limits: index.DefaultLimits(), onWrite: func() { <-proceed }}
+		m.limits.Behind = m.limits.Recent // so that the search can't analyze the values itself
 		m.start()
 		defer m.stop()
 		wantUnavailable(t, m)
@@ -484,6 +486,54 @@ func TestIndex_SearchesDontWait(t *testing.T) {
 			if got := <-hung; !slices.Equal(got, []string{"lamp7"}) {
 				t.Errorf("got %v, want lamp7", got)
 			}
+		})
+	}
+}
+
+// The hanging steps of other indexes hold up neither a search that can analyze what its index lacks, nor
+// one whose step can take the other turn.
+func TestIndex_OthersDontStall(t *testing.T) {
+	for name, c := range map[string]struct{ hanging, values int }{
+		"little is pending": {hanging: 2, values: 10},
+		"one turn is free":  {hanging: 1, values: 30},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, nil, 1<<24)
+				proceed := make(chan struct{})
+				var steps atomic.Int64
+				m := &member{Store: w.store, limits: index.DefaultLimits(), onWrite: func() {
+					if steps.Add(1) <= int64(c.hanging) {
+						<-proceed
+					}
+				}}
+				m.limits.Small, m.limits.Recent, m.limits.Behind = 1<<10, 4<<10, 20<<10
+				m.start()
+				defer m.stop()
+
+				var searches sync.WaitGroup
+				defer searches.Wait()
+				defer close(proceed)
+				for i := range c.hanging {
+					namespace := fmt.Sprint("other", i)
+					w.fill(t, namespace, "otter", 30)
+					searches.Go(func() {
+						q := memory.Query{Query: "otter"}
+						_, _, _ = m.memory.Search(t.Context(), storage.Read{}, by("tnt_a").Auth, namespace, q)
+					})
+					synctest.Wait()
+				}
+				if got := steps.Load(); got != int64(c.hanging) {
+					t.Fatalf("got %d hanging steps, want %d", got, c.hanging)
+				}
+
+				w.fill(t, "n", "lamp", c.values)
+				began := time.Now()
+				m.wantFound(t, "lamp7", "lamp7")
+				if waited := time.Since(began); waited > m.limits.Patience {
+					t.Errorf("the search has waited for %v, want at most %v", waited, m.limits.Patience)
+				}
+			})
 		})
 	}
 }

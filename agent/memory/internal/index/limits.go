@@ -25,6 +25,8 @@ type Limits struct {
 	Delay time.Duration
 	// Purge is how long a file may keep a deleted document among live ones.
 	Purge time.Duration
+	// Patience is how long a search waits for a step whose records it may analyze itself.
+	Patience time.Duration
 	// Wait is how long a search waits for its index.
 	Wait time.Duration
 }
@@ -33,7 +35,7 @@ type Limits struct {
 func DefaultLimits() Limits {
 	return Limits{
 		Small: 8 << 10, Recent: 256 << 10, Behind: 2 << 20, Segment: 32 << 20, Keys: 1 << 15,
-		Delay: 5 * time.Second, Purge: time.Hour, Wait: 20 * time.Second,
+		Delay: 5 * time.Second, Purge: time.Hour, Patience: 200 * time.Millisecond, Wait: 20 * time.Second,
 	}
 }
 

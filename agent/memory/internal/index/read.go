@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -115,18 +116,26 @@ func (q *search) wait(ctx context.Context, done <-chan struct{}) error {
 // awaitIndexes waits until the search can itself analyze what the indexes lack.
 func (q *search) awaitIndexes(ctx context.Context) error {
 	for {
-		stepped, err := q.firstUnready()
+		stepped, optional, err := q.firstUnready()
 		if err != nil || stepped == nil {
 			return err
 		}
-		if err := q.wait(ctx, stepped); err != nil {
+
+		if optional { // the steps of other indexes may hold both turns for long
+			retry.Wait(ctx, stepped, q.set.o.Limits.Patience)
+			err = ctx.Err()
+		} else {
+			err = q.wait(ctx, stepped)
+		}
+		if err != nil {
 			return err
 		}
 	}
 }
 
 // firstUnready returns the channel for the next step of an index that isn't ready, or nil if all are.
-func (q *search) firstUnready() (stepped <-chan struct{}, err error) {
+// optional says that the search can do without that step.
+func (q *search) firstUnready() (stepped <-chan struct{}, optional bool, err error) {
 	limits := &q.set.o.Limits
 
 	q.set.mu.Lock()
@@ -146,18 +155,18 @@ func (q *search) firstUnready() (stepped <-chan struct{}, err error) {
 		case q.canUse(x):
 			continue
 		case q.set.closed:
-			return nil, storage.Closed()
+			return nil, false, storage.Closed()
 		case x.err != nil:
-			return nil, unavailable("This node can't write its search index, and its disk may be full; " +
+			return nil, false, unavailable("This node can't write its search index, and its disk may be full; " +
 				"use another node, or retry later.").Because(x.err)
 		case x.compared:
 			q.allowed = limits.Behind
 		}
 
-		return x.stepped, nil
+		return x.stepped, q.canUse(x), nil
 	}
 
-	return nil, nil
+	return nil, false, nil
 }
 
 func (q *search) canUse(x *index) bool { return x.compared && x.pendingBytes <= q.allowed }

@@ -113,18 +113,22 @@ func (x *index) turn() chan struct{} {
 }
 
 // stepIn takes a step once it has the turn. It gives up its place in the background's queue if a search
-// asks for the step.
+// asks for the step. A step that a search has asked for takes whichever turn is free first.
 func (x *index) stepIn(ctx context.Context, turn chan struct{}) {
 	s := x.set
 	if turn != nil {
-		var wake chan struct{}
+		var wake, otherTurn chan struct{}
 		if turn == s.backgroundTurn {
 			wake = x.wake
+		} else {
+			otherTurn = s.backgroundTurn
 		}
 
 		select {
 		case turn <- struct{}{}:
 			defer func() { <-turn }()
+		case otherTurn <- struct{}{}:
+			defer func() { <-otherTurn }()
 		case <-wake:
 			return
 		case <-ctx.Done():
