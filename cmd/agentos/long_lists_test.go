@@ -3,7 +3,9 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +14,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -102,21 +106,63 @@ func TestLongLists(t *testing.T) {
 // A list that breaks off is no valid document, and isn't begun again.
 func TestLongLists_BrokenOff(t *testing.T) {
 	t.Parallel()
-	var out watchedOutput
-	firstPages := 0
-	page := func(n int) string {
-		if n == 0 {
-			firstPages++
-		}
-		if n == 3 {
-			return ""
-		}
-		return fmt.Sprintf(`"receipts":[{"receipt":{"agent_id":%q}}],"unsigned_lines":[]`, strings.Repeat("a", 600_000))
-	}
+	records, _ := auditRecords(t, 3)
+	long := fmt.Sprintf(`"receipts":[{"receipt":{"agent_id":%q}}],"unsigned_lines":[]`, strings.Repeat("a", 600_000))
 
-	code := callPaged(t, &out, 5, page, "receipts", "list", "--all", "--output", "json", "--tenant", "tnt_a")
-	if code == 0 || firstPages != 1 || json.Valid(out.text.Bytes()) {
-		t.Errorf("got the exit code %d after %d attempts, want a failure after one, and invalid JSON", code, firstPages)
+	for _, command := range []string{
+		"receipts list --output json", "receipts list --output yaml", "audit list --lines", "audit list --lines --output yaml",
+	} {
+		var out watchedOutput
+		firstPages := 0
+		page := func(n int) string {
+			if n == 0 {
+				firstPages++
+			}
+			if n == len(records) {
+				return ""
+			}
+			if strings.HasPrefix(command, "audit") {
+				return `"records":[` + records[n] + "]"
+			}
+			return long
+		}
+
+		args := append(strings.Fields(command), "--all", "--tenant", "tnt_a")
+		if code := callPaged(t, &out, 5, page, args...); code == 0 || firstPages != 1 {
+			t.Errorf("%s: got the exit code %d after %d attempts, want a failure after one", command, code, firstPages)
+		}
+
+		text := out.text.Bytes()
+		if !bytes.HasSuffix(text, []byte("\n@ This list is incomplete, because the command has failed.\n")) {
+			t.Errorf("%s: got the end %q, want a line that calls the list incomplete", command, text[max(len(text)-80, 0):])
+		}
+		if decodesWhole(json.NewDecoder(bytes.NewReader(text))) || decodesWhole(yaml.NewDecoder(bytes.NewReader(text))) {
+			t.Errorf("%s: got valid JSON or YAML", command)
+		}
+
+		if command == "audit list --lines" {
+			file := filepath.Join(t.TempDir(), "audit.jsonl")
+			if err := os.WriteFile(file, text, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if code := callPaged(t, new(watchedOutput), 0, nil, "audit", "verify", "--file", file); code != 1 {
+				t.Errorf("got the exit code %d from the verification, want 1", code)
+			}
+		}
+
+		var nothing watchedOutput
+		if code := callPaged(t, &nothing, 5, func(int) string { return "" }, args...); code == 0 || nothing.size.Load() > 0 {
+			t.Errorf("%s: got the exit code %d and %q without a first page, want only a failure", command, code, &nothing.text)
+		}
+	}
+}
+
+// decodesWhole reports whether all documents of a stream are valid.
+func decodesWhole(d interface{ Decode(any) error }) bool {
+	for {
+		if err := d.Decode(new(any)); err != nil {
+			return errors.Is(err, io.EOF)
+		}
 	}
 }
 

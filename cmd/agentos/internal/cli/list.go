@@ -167,6 +167,7 @@ func (l Listing[T]) Show(ctx context.Context, a *App, p Paging) error {
 
 func (l Listing[T]) showJSON(ctx context.Context, a *App, p Paging) error {
 	out := a.NewListPrinter(l.Plural)
+	defer out.Close()
 	var joined listprint.Spool
 	defer joined.Close()
 
@@ -230,7 +231,14 @@ func (l Listing[T]) ShowAll(ctx context.Context, a *App) error {
 
 // ShowLines requests a list, and prints each item as one line of JSON.
 func (l Listing[T]) ShowLines(ctx context.Context, a *App, p Paging) error {
-	_, err := l.request(ctx, a, p, func(page *client.Page[T]) error { return a.PrintJSONLines(page.Raw...) })
+	printed := false
+	_, err := l.request(ctx, a, p, func(page *client.Page[T]) error {
+		printed = printed || len(page.Raw) > 0
+		return a.PrintJSONLines(page.Raw...)
+	})
+	if err != nil && printed {
+		fmt.Fprint(a.Out, listprint.Incomplete)
+	}
 	return err
 }
 

@@ -13,14 +13,30 @@ import (
 // not at all, and its table has exact columns.
 const Held = 1 << 20
 
-// Printer prints an object that begins with lists, without holding their items.
-// An object that isn't ended is invalid JSON, so that no program mistakes a part for the whole.
+// Incomplete is the last line of a list that has broken off. No value of JSON or YAML begins with "@", so
+// no program mistakes the part for the whole.
+const Incomplete = "@ This list is incomplete, because the command has failed.\n"
+
+// Printer prints an object that begins with lists, without holding their items. It must be closed.
 type Printer struct {
 	format func(any) ([]byte, error)
 	// out keeps its first error, which End returns.
 	out    *bufio.Writer
+	target *watchedWriter // of out
 	syntax syntax
 	items  int // of the current list
+	ended  bool
+}
+
+// watchedWriter notes whether anything was written.
+type watchedWriter struct {
+	out  io.Writer
+	used bool
+}
+
+func (w *watchedWriter) Write(text []byte) (int, error) {
+	w.used = true
+	return w.out.Write(text)
 }
 
 // syntax is how a format writes an object with lists.
@@ -51,7 +67,8 @@ func New(o Options, name string) *Printer {
 		s = syntax{afterName: ":", first: "\n", empty: " []\n", prefix: "list:\n", suffix: "end: 0\n"}
 	}
 
-	p := &Printer{format: o.Format, out: bufio.NewWriterSize(o.Out, Held), syntax: s}
+	target := &watchedWriter{out: o.Out}
+	p := &Printer{format: o.Format, out: bufio.NewWriterSize(target, Held), target: target, syntax: s}
 	p.write(s.open, s.beforeName, name, s.afterName)
 	return p
 }
@@ -93,7 +110,18 @@ func (p *Printer) End(rest any) error {
 
 	p.endList()
 	p.write(string(bytes.TrimPrefix(text, []byte(p.syntax.open))))
+	p.ended = true
 	return p.out.Flush()
+}
+
+// Close adds the line Incomplete if a part of the object was printed, but not its end.
+func (p *Printer) Close() {
+	if p.ended || !p.target.used {
+		return
+	}
+
+	p.write("\n", Incomplete)
+	_ = p.out.Flush() // the caller has an error already
 }
 
 func (p *Printer) endList() {

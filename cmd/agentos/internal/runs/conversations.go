@@ -141,6 +141,7 @@ func printConversationTable(a *cli.App, list conversationSource) (truncated bool
 
 func printConversationJSON(a *cli.App, list conversationSource) (truncated bool, err error) {
 	out := a.NewListPrinter("conversations")
+	defer out.Close()
 
 	truncated, err = list(func(v conversation) error { return out.Print(rawjson.MustMarshal(v)) })
 	if err != nil {
