@@ -10,3 +10,6 @@ var EssentialCommands, Essential = essentialCommands, essential
 
 // Registry returns a registry with all commands of a node.
 func Registry() *storage.Registry { return define().registry }
+
+// PausesIndexing is the rule for when the search index stops writing.
+var PausesIndexing = pausesIndexing

@@ -32,3 +32,16 @@ func TestEssential(t *testing.T) {
 		}
 	}
 }
+
+// Indexing pauses 64 MiB before the store does, so that derived data never stops a node's writes.
+func TestPausesIndexing(t *testing.T) {
+	const floor, margin = 1 << 30, 64 << 20
+
+	for free, want := range map[int64]bool{
+		0: false, 1: true, floor: true, floor + margin - 1: true, floor + margin: false, // 0 is unknown
+	} {
+		if got := node.PausesIndexing(free, floor); got != want {
+			t.Errorf("%d free bytes: got %t, want %t", free, got, want)
+		}
+	}
+}

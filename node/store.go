@@ -160,18 +160,23 @@ func (n *Node) checkBackupRoom(directory string, size int64) error {
 
 // checkIndexRoom stops the search index before its files would take the disk below its floor.
 func (n *Node) checkIndexRoom() error {
-	const margin = 64 << 20 // more than the files that are written at once
-
 	if n.w.replica == nil { // a simulation
 		return n.w.store.CheckDisk()
 	}
 
-	free := int64(n.w.replica.DiskFree()) // 0 if it is unknown
-	if free > 0 && free < n.w.replica.DiskFloor()+margin {
+	free := int64(n.w.replica.DiskFree())
+	if pausesIndexing(free, n.w.replica.DiskFloor()) {
 		return fmt.Errorf("only %d bytes of the disk are free, which is too near --disk-floor", free)
 	}
 
 	return n.w.store.CheckDisk()
+}
+
+// pausesIndexing reports whether the free bytes of a disk, which are 0 if unknown, are too near its floor.
+func pausesIndexing(free, floor int64) bool {
+	const margin = 64 << 20 // more than the files that are written at once
+
+	return free > 0 && free < floor+margin
 }
 
 func sameDevice(a, b string) bool {
