@@ -273,6 +273,36 @@ func TestIndex_Reads(t *testing.T) {
 	})
 }
 
+// A slow load is analyzed once, not once more by a merge. A trickle of writes doesn't put indexing off.
+func TestIndex_Load(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, nil, 1<<24)
+		m := startMember(t, w)
+		defer m.stop()
+		elapse(t, time.Minute)
+
+		const batches, values = 10, 300
+		m.reads.Store(0)
+		for i := range batches {
+			w.fill(t, "n", fmt.Sprint("lamp", i, "x"), values)
+			elapse(t, 3*time.Second)
+		}
+		for i := range 3 {
+			w.fill(t, "n", fmt.Sprint("fox", i, "x"), 1)
+			elapse(t, time.Second)
+		}
+		if !m.filesHave(t, "lamp9x299") {
+			t.Errorf("got the files %v, want the whole load in them", m.files())
+		}
+
+		// Analyzing a value reads the value and its vector. The first batch is also compared.
+		elapse(t, time.Minute)
+		if got, want := m.reads.Load(), int64(2*(batches+1)*values); got > want {
+			t.Errorf("got %d reads, want at most %d", got, want)
+		}
+	})
+}
+
 // Small namespaces get no files, and single writes leave few.
 func TestIndex_FewFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

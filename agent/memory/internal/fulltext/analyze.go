@@ -21,19 +21,15 @@ func NewTerm(kind byte, text string) Term { return Term(xxhash.Sum64String(text)
 
 const (
 	maxWord   = 96      // bytes; anything longer only matches exactly
-	maxCached = 1 << 15 // words whose forms an Analyzer remembers
 	minRoot   = 3       // letters
 	maxRoot   = 5
 	// A word has three forms, which share its weight: as written, its stem and its root.
 	formWeight = 1.0 / 3
 )
 
-// Analyzer turns text into terms, without knowing its language. The zero value is ready for use. It
-// is not safe for concurrent use.
-type Analyzer struct{ forms map[string][3]Term }
-
-// Analyze calls emit with each term of text and its weight in a query. It returns the number of tokens.
-func (a *Analyzer) Analyze(text string, emit func(Term, float64)) (tokens int) {
+// analyze splits text into tokens, without knowing its language, and returns their number. It calls word
+// with each word, whose terms are those of formsOf, and emit with each other term and its weight in a query.
+func analyze(text string, word func(string), emit func(Term, float64)) (tokens int) {
 	var previous, code string // the last word, and the words that were joined up to it
 	for text = normalize(text); ; {
 		gap, token, class := nextToken(text)
@@ -45,9 +41,7 @@ func (a *Analyzer) Analyze(text string, emit func(Term, float64)) (tokens int) {
 			continue
 		}
 		tokens++
-		for _, form := range a.formsOf(token) {
-			emit(form, formWeight)
-		}
+		word(token)
 		if glue, ok := joint(previous, gap, token); ok && len(code) < maxWord {
 			emit(NewTerm('w', previous+glue+token), 1)
 			if code != previous {
@@ -222,13 +216,9 @@ func canBeWord(r rune) bool {
 }
 
 // formsOf returns the terms of a word. The more of them two words share, the better they match.
-func (a *Analyzer) formsOf(word string) [3]Term {
-	forms, ok := a.forms[word]
-	if ok {
-		return forms
-	}
+func formsOf(word string) [3]Term {
 	plain := unaccented(word)
-	if len(word) > maxWord || strings.ContainsAny(word, "0123456789") {
+	if !hasStem(word) {
 		return [3]Term{NewTerm('w', word), NewTerm('s', plain), NewTerm('r', plain)}
 	}
 	stem := snowballstem.NewEnv(plain)
@@ -237,12 +227,12 @@ func (a *Analyzer) formsOf(word string) [3]Term {
 	} else {
 		english.Stem(stem)
 	}
-	if a.forms == nil || len(a.forms) == maxCached {
-		a.forms = make(map[string][3]Term)
-	}
-	forms = [3]Term{NewTerm('w', word), NewTerm('s', stem.Current()), NewTerm('r', root(stem.Current()))}
-	a.forms[strings.Clone(word)] = forms
-	return forms
+	return [3]Term{NewTerm('w', word), NewTerm('s', stem.Current()), NewTerm('r', root(stem.Current()))}
+}
+
+// hasStem reports whether the forms of a word are shortened.
+func hasStem(word string) bool {
+	return len(word) <= maxWord && !strings.ContainsAny(word, "0123456789")
 }
 
 var (

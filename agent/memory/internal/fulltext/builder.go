@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 )
 
 // Document is what is indexed under a key.
@@ -26,8 +27,10 @@ type Builder struct {
 	// Only, unless it is nil, has the only terms that the segment will be searched for.
 	Only map[Term]bool
 
-	analyzer Analyzer
 	postings map[Term]*postings
+	// words has the postings of the forms of recent words, which saves stemming and three lookups.
+	words map[string][3]*postings
+
 	keys     []string // by id, like the next four
 	versions []uint64
 	lengths  []int32
@@ -46,6 +49,9 @@ type postings struct {
 // The memory of a term and of a document, with the spare room of their maps and slices.
 const termBytes, documentBytes = 72, 128
 
+// maxWords is how many words a Builder remembers.
+const maxWords = 1 << 15
+
 // Weight measures the memory and the work that the segment has needed so far, in bytes.
 func (b *Builder) Weight() int { return b.weight }
 
@@ -53,33 +59,14 @@ func (b *Builder) Weight() int { return b.weight }
 func (b *Builder) Add(d Document) {
 	if b.postings == nil {
 		b.postings = make(map[Term]*postings)
+		b.words = make(map[string][3]*postings)
 	}
 
-	id := len(b.keys)
-	post := func(t Term, _ float64) {
-		if b.Only != nil && !b.Only[t] {
-			return
-		}
-
-		p := b.postings[t]
-		if p == nil {
-			p = new(postings)
-			b.postings[t] = p
-			b.weight += termBytes
-		} else if p.last == id {
-			frequency := &p.data[len(p.data)-1]
-			*frequency = min(*frequency, math.MaxUint8-1) + 1
-			return
-		}
-
-		p.data = append(binary.AppendUvarint(p.data, uint64(id-p.last)), 1)
-		p.last = id
-		b.weight += 3
-	}
+	post := func(t Term, _ float64) { b.post(b.postingsOf(t)) }
 
 	length := 0
 	for _, text := range d.Texts {
-		length += b.analyzer.Analyze(text, post)
+		length += analyze(text, b.postWord, post)
 		b.weight += len(text)
 	}
 	for _, tag := range d.Tags {
@@ -92,6 +79,60 @@ func (b *Builder) Add(d Document) {
 	b.sketches.add(newSketch(d.Vector).encode())
 	b.vectors.add(quantize(d.Vector))
 	b.weight += documentBytes + len(d.Key) + len(d.Vector)
+}
+
+// postWord counts the forms of a word in the document that is being added.
+func (b *Builder) postWord(word string) {
+	forms, ok := b.words[word]
+	if !ok {
+		for i, t := range formsOf(word) {
+			forms[i] = b.postingsOf(t)
+		}
+		if len(b.words) == maxWords {
+			clear(b.words)
+		}
+		if hasStem(word) { // the others are cheap to analyze, and rarely recur
+			b.words[strings.Clone(word)] = forms
+		}
+	}
+
+	for _, p := range forms {
+		b.post(p)
+	}
+}
+
+// postingsOf returns the postings of a term, or nil if Only excludes the term.
+func (b *Builder) postingsOf(t Term) *postings {
+	if b.Only != nil && !b.Only[t] {
+		return nil
+	}
+
+	p := b.postings[t]
+	if p == nil {
+		p = new(postings)
+		b.postings[t] = p
+		b.weight += termBytes
+	}
+
+	return p
+}
+
+// post counts a term in the document that is being added. It ignores nil.
+func (b *Builder) post(p *postings) {
+	if p == nil {
+		return
+	}
+
+	id := len(b.keys)
+	if p.last == id && len(p.data) > 0 {
+		frequency := &p.data[len(p.data)-1]
+		*frequency = min(*frequency, math.MaxUint8-1) + 1
+		return
+	}
+
+	p.data = append(binary.AppendUvarint(p.data, uint64(id-p.last)), 1)
+	p.last = id
+	b.weight += 3
 }
 
 // Segment returns the documents as a segment that stays in memory, and that only a search can read. No

@@ -32,12 +32,19 @@ type queryTerm struct {
 // termsOf returns the distinct terms of a query, in the order of a file's rows.
 func termsOf(query string) (terms []queryTerm) {
 	known := map[Term]bool{}
-	new(Analyzer).Analyze(query, func(t Term, weight float64) {
+	add := func(t Term, weight float64) {
 		if !known[t] && weight > 0 && len(terms) < maxTerms {
 			known[t] = true
 			terms = append(terms, queryTerm{term: t, weight: weight})
 		}
-	})
+	}
+	addWord := func(word string) {
+		for _, form := range formsOf(word) {
+			add(form, formWeight)
+		}
+	}
+
+	analyze(query, addWord, add)
 	slices.SortFunc(terms, func(a, b queryTerm) int { return cmp.Compare(a.term, b.term) })
 
 	return terms

@@ -28,6 +28,7 @@ type index struct {
 	changes      uint64 // counts the calls of note
 
 	flushAt time.Time            // when the pending records are indexed
+	delayed int                  // pendingBytes, when flushAt was last put off
 	purgeAt map[string]time.Time // when each file with deleted documents is written again
 	flushed bool                 // the last step was a flush
 	retryAt time.Time
@@ -58,12 +59,26 @@ func newIndex(s *Set, prefix string) *index {
 // note makes a record pending. Its size is 0 if it was deleted.
 func (x *index) note(key string, size int) {
 	if len(x.pending) == 0 {
-		x.flushAt = time.Now().Add(x.set.o.Limits.Delay)
+		x.delayFlush()
 	}
 
 	x.changes++
 	x.pendingBytes += size + keyBytes - x.pending[key].bytes
 	x.pending[key] = change{number: x.changes, bytes: size + keyBytes}
+
+	// A load would leave light segments, and their merge would analyze each record again. So a flush
+	// waits while much more arrives, until its segment is too heavy to be merged.
+	limits := &x.set.o.Limits
+	loading := x.pendingBytes-x.delayed > limits.Recent
+	if loading && x.pendingBytes < limits.Segment/mergeFactor {
+		x.delayFlush()
+	}
+}
+
+// delayFlush lets changes accumulate from now on.
+func (x *index) delayFlush() {
+	x.flushAt = time.Now().Add(x.set.o.Limits.Delay)
+	x.delayed = x.pendingBytes
 }
 
 // settle ends the pending of a record, unless that has changed again after the given number.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -167,7 +166,7 @@ func (p *step) build(ctx context.Context) error {
 		}
 
 		if p.kind == flush && len(done) == len(p.keys) {
-			x.flushAt = time.Now().Add(x.set.o.Limits.Delay)
+			x.delayFlush()
 		}
 	})
 	if !committed && added != nil {
