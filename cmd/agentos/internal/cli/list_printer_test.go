@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/listprint"
 )
 
 // A list that is printed item by item is the text that printing it at once gives.
@@ -63,5 +65,27 @@ func TestTable_FlushIfLong(t *testing.T) {
 	}
 	if out.String() != want.String() {
 		t.Errorf("got %d bytes that end with %q, want %d", out.Len(), out.Bytes()[out.Len()-50:], want.Len())
+	}
+}
+
+// A pipe gets a long text whole, and no other row is padded to its length, also in later parts of the table.
+func TestTable_longCell(t *testing.T) {
+	var out bytes.Buffer
+	table := newTable(&out, "id", "outcome", "principal")
+	long := strings.Repeat("word ", listprint.Held/5) + "end"
+
+	for i, outcome := range []string{"hello", long, "bye"} {
+		table.Row(i, outcome, "usr_ann")
+		if err := table.FlushIfLong(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := table.Flush(); err != nil {
+		t.Fatal(err)
+	}
+
+	const want = "ID  OUTCOME  PRINCIPAL\n0   hello    usr_ann\n1   LONG  usr_ann\n2   bye      usr_ann\n"
+	if got := strings.Replace(out.String(), long, "LONG", 1); got != want {
+		t.Errorf("got %d bytes that begin with %.200q, want %q", len(got), got, want)
 	}
 }

@@ -149,15 +149,15 @@ func (t *Table) Flush() error {
 	before := slices.Clone(t.written)
 	for _, row := range rows {
 		for i, c := range row {
-			if i == len(row)-1 {
-				fmt.Fprint(w, c.text)
+			width := utf8.RuneCountInString(c.text) // as tabwriter counts
+			if i == len(row)-1 || width > maxAligned {
+				writeUnaligned(w, row[i:])
 				break
 			}
 
 			if i == len(t.written) {
 				t.written = append(t.written, 0)
 			}
-			width := utf8.RuneCountInString(c.text) // as tabwriter counts
 			t.written[i] = max(t.written[i], width)
 
 			padding := 0
@@ -169,6 +169,20 @@ func (t *Table) Flush() error {
 		fmt.Fprintln(w)
 	}
 	return cmp.Or(w.Flush(), out.Flush())
+}
+
+// maxAligned is the width of the widest cell to which the other rows are padded. Without a limit, one
+// long text would add its length to every row.
+const maxAligned = 256
+
+// writeUnaligned writes the rest of a row without padding.
+func writeUnaligned(w io.Writer, cells []entry) {
+	for i, c := range cells {
+		if i > 0 {
+			fmt.Fprint(w, Gap)
+		}
+		fmt.Fprint(w, c.text)
+	}
 }
 
 func (t *Table) headRow() []entry {
