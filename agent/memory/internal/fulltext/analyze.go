@@ -20,9 +20,9 @@ type Term uint64
 func NewTerm(kind byte, text string) Term { return Term(xxhash.Sum64String(text) + uint64(kind)) }
 
 const (
-	maxWord   = 96      // bytes; anything longer only matches exactly
-	minRoot   = 3       // letters
-	maxRoot   = 5
+	maxWord = 96 // bytes; anything longer only matches exactly
+	minRoot = 3  // letters
+	maxRoot = 5
 	// A word has three forms, which share its weight: as written, its stem and its root.
 	formWeight = 1.0 / 3
 )
