@@ -63,7 +63,8 @@ func newSecretsWorld(t *testing.T, binary string, members int) *secretsWorld {
 
 // mark returns a new marker for a field.
 func (w *secretsWorld) mark(field string) string {
-	if former := w.markers[field]; w.repeatsMarkers {
+	if w.repeatsMarkers {
+		former := w.markers[field]
 		return former[len(former)-1]
 	}
 	return w.note(harness.Marker(), field)
