@@ -12,8 +12,11 @@ const notesTools = `"tool_ids":["tool.kv.put","tool.kv.get"]`
 
 // version22 adds a user's memory at an agent that names no owner, an agent that shares its memory, options that
 // are turned off, a tool with a key in its URL, a run that has acted, one that has passed over a target, the
-// held delivery of a paused webhook, and the retention period of a deleted agent.
+// held delivery of a paused webhook, the retention period of a deleted agent, a viewer's key, a grant from a
+// file, and a batch of values. It first replaces the seal key, so that the fixture has secrets of two generations.
 func (w *fixtureWriter) version22() {
+	replaceSealKey(w.t, w.node, w.admin)
+
 	w.put(w.tenant, "/v1/agents/agt_diary", `{"agent":{`+notesTools+`}}`)
 	w.put(w.tenant, "/v1/agents/agt_sharing", `{"agent":{"memory_owner":"tenant",`+notesTools+`}}`)
 	for _, agentID := range []string{"agt_diary", "agt_sharing"} {
@@ -45,6 +48,22 @@ func (w *fixtureWriter) version22() {
 	w.send(w.tenant, "PUT", "/v1/agents/agt_former", `{"agent":{"run_retention_ms":3155760000000}}`)
 	w.finish(w.tenant.Ask(w.t, "agt_former", "hello"))
 	w.tenant.Want(w.t, 204, "DELETE", "/v1/agents/agt_former", nil)
+
+	const keys = "/v1/admin/tenants/tnt_fixture/keys"
+	w.send(w.admin, "POST", keys, `{"principal_id":"usr_on_call","roles":["platform_viewer"]}`)
+	w.expect(w.admin, keys)
+
+	seller := w.node.Client(w.send(w.admin, "POST", keys, `{"principal_id":"svc_ci","roles":["platform_admin"],
+		"scopes":["tenants:admin","grants:write"]}`).Str("key.secret"))
+	defer seller.Close()
+
+	const grant = "/v1/federation/grants/initech/tnt_files"
+	w.send(seller, "PUT", grant, `{"grant":{"managed_by":"sales","quotas":{"budget":{"max_cost_usd":500,"window":"month"}},
+		"offers":[{"agent_id":"agt_flexible","terms":{"per_run_usd":0.02}}]}}`)
+	w.expect(w.tenant, grant)
+
+	w.send(w.tenant, "POST", "/v1/memory/batched:batch", `{"changes":[{"key":"one","value":"<first>"},{"key":"two","value":2}]}`)
+	w.expect(w.tenant, "/v1/memory/batched/one", "/v1/memory/batched/two")
 }
 
 // checkKeptPeriod checks that a new agent would get the period of the deleted agent's runs.

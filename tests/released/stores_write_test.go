@@ -45,7 +45,7 @@ func writeFixture(t *testing.T, versionText string) {
 	}
 	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
 	n := c.AddNode(t, fixtureNode, args...)
-	w := &fixtureWriter{t: t, admin: c.Admin(t, 0), server: startFixtureServer(t)}
+	w := &fixtureWriter{t: t, admin: c.Admin(t, 0), node: n, server: startFixtureServer(t)}
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
@@ -110,6 +110,7 @@ type fixtureWriter struct {
 	manifest
 	t             *testing.T
 	admin, tenant *harness.Client
+	node          *harness.Node
 	server        *receiver
 }
 
