@@ -23,7 +23,7 @@ var (
 var harmlessFields = regexp.MustCompile(strings.Join([]string{
 	`\.(idempotency_key|prompt_cache_key|public_key|card_key|header_names|issue_join_secret|response_headers|\w+_cost_per_token)$`,
 	`^(Memory|MemoryChange|RefusedValue|MemoryResults\.results)\.key$`, // the name of a value
-	`^Backend\.key$|\.s3\.credentials$`,                   // where a secret comes from
+	`^Backend\.key$|\.s3\.credentials$`, // where a secret comes from
 	// These are objects, whose own fields are examined.
 	`^(IssuedKeyAnswer\.key|AdminRecovered\.key|JoinTokenAnswer\.join_token|Cluster\.seal_key|ClusterSecretList\.secrets)$`,
 	`\.join_secrets?$`,

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
