@@ -140,8 +140,9 @@ func TestKeyring_Views(t *testing.T) {
 
 // FuzzKeyring_Open: cookies are a stranger's bytes.
 func FuzzKeyring_Open(f *testing.F) {
-	for _, seed := range []string{"", "\x00", "\x01", "\x02\x00", "\x02\x03", "\x81\x00", strings.Repeat("\xff", 40), "\x02\x01" + strings.Repeat("a", 40)} {
-		f.Add([]byte(seed))
+	for _, header := range []string{"", "\x00", "\x01", "\x02\x00", "\x02\x01", "\x02\x03", "\x81\x00", strings.Repeat("\xff", 12)} {
+		f.Add([]byte(header))
+		f.Add([]byte(header + strings.Repeat("a", 40)))
 	}
 
 	f.Fuzz(func(t *testing.T, sealed []byte) {

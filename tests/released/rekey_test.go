@@ -52,7 +52,8 @@ func replaceSealKey(t *testing.T, n *harness.Node, admin *harness.Client) (key, 
 	key = base64.StdEncoding.EncodeToString(raw)
 
 	must(t, os.WriteFile(sealKeyPath(n), []byte(key), 0o600))
-	response := harness.Decode(postToSocket(t, n, "/v1/admin:rekey", harness.JSON(`{"seal_key":%q,"force":true,"issue_join_secret":true}`, key)))
+	request := harness.JSON(`{"seal_key":%q,"force":true,"issue_join_secret":true}`, key)
+	response := harness.Decode(postToSocket(t, n, "/v1/admin:rekey", request))
 	want := fmt.Sprintf(`"seal_key":{"fingerprint":%q`, harness.At(response, "fingerprint"))
 
 	var status string

@@ -111,7 +111,9 @@ func TestRekey_AbsentMembers(t *testing.T) {
 		a.awaitVoters(3)
 	}
 	a.await("agentos cluster status --secrets | grep 'api_tls_key_file  *true'") // the API's CA is still the same
-	for _, m := range w.members {                                                // with the active key, the command only renews the join secret
+
+	// With the active key, the command only completes the machine's files.
+	for _, m := range w.members {
 		m.await("agentos cluster rekey fifth | grep '" + replaced + "'")
 	}
 	w.wantSettled("fifth")

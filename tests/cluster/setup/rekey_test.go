@@ -146,7 +146,8 @@ func TestHowTo_RecoverFromLeak(t *testing.T) {
 	a.run("agentos backup verify acme.backup --seal-key-file new-keys/seal.key")
 	a.want(4, "agentos backup verify acme.backup --seal-key-file leaked/keys/seal.key", "Use the seal key with fingerprint "+a.sealKey())
 
-	audit := a.run("agentos audit list --tenant platform --all -o json", "cluster.seal_key.announce", "cluster.seal_key.switch", "cluster.member.key")
+	audit := a.run("agentos audit list --tenant platform --all -o json",
+		"cluster.seal_key.announce", "cluster.seal_key.switch", "cluster.member.key")
 	key := strings.TrimSpace(a.files()["keys/seal.key"])
 	for _, m := range w.members {
 		shown := audit + m.node.Output() + m.run("agentos cluster status -o json") + string(harness.ReadFiles(t, m.etc+"/data"))
@@ -169,7 +170,8 @@ func TestHowTo_RecoverFromLeak(t *testing.T) {
 		initech := newMachine(t, "i")
 		initech.setUp(strings.Replace(createCommand(initech), "acme", "initech", 1))
 		fingerprint := fingerprintIn(w.globex.run("agentos peerings get acme"))
-		if out := initech.try("agentos peerings accept --token-file " + a.home + "/late.invitation --expect-fingerprint " + fingerprint); out.Code == 0 {
+		out := initech.try("agentos peerings accept --token-file " + a.home + "/late.invitation --expect-fingerprint " + fingerprint)
+		if out.Code == 0 {
 			t.Errorf("got %+v, want the old invitation to be refused", out)
 		}
 	}
