@@ -126,7 +126,8 @@ func (w *grantWriter) reviewPrice(agentID string, before registry.Conditions) {
 
 // charges reports whether c has a price, now or by announcement.
 func charges(c *registry.Conditions) bool {
-	return c.Terms.Priced() || c.Announced != nil && c.Announced.Terms.Priced()
+	willCharge := c.Announced != nil && c.Announced.Terms.Priced()
+	return c.Terms.Priced() || willCharge
 }
 
 // checkPlannedAgent refuses the offer of an agent that is yet to be created, if the stored grant would

@@ -39,15 +39,15 @@ func newSalesFiles(t *testing.T, c *couple) *salesFiles {
 func jobKey(t *testing.T, tn *harness.Tenant) *harness.Client {
 	t.Helper()
 	var scopes []string
-	for _, flag := range regexp.MustCompile(`--scope (\S+)`).FindAllStringSubmatch(applyGuide(t), -1) {
+	for _, flag := range regexp.MustCompile(`--scope (\S+)`).FindAllStringSubmatch(pricesGuide(t), -1) {
 		scopes = append(scopes, flag[1])
 	}
 	return tn.Issue(t, "svc_ci", []string{"platform_admin"}, scopes)
 }
 
-func applyGuide(t *testing.T) string {
+func pricesGuide(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/how-to/apply.md")
+	page, err := os.ReadFile("../../docs/how-to/prices-in-git.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,8 +121,7 @@ func TestGrantFiles(t *testing.T) {
 
 // followGuide applies the guide's file, and then its change of price.
 func (s *salesFiles) followGuide(t *testing.T) {
-	_, section, _ := strings.Cut(applyGuide(t), "## Change a price through git")
-	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(section, 2)
+	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(pricesGuide(t), 2)
 	from := time.Now().AddDate(0, 2, 0).Format(time.DateOnly)
 	ours := strings.NewReplacer("acme/tnt_sales", s.id(), "agt_summarizer", "agt_x", "2027-03-01", from)
 
