@@ -51,11 +51,17 @@ func (r *relation) firstPolls(address string) (pending []*poller) {
 
 // expectsTunnel reports whether this is the first poll of a known peer that only dials out. Such a peer
 // can't answer before it has noticed this node's start, and has opened its tunnel again.
-func (p *poller) expectsTunnel() bool {
+func (p *poller) expectsTunnel(ctx context.Context) bool {
+	if p.address != trust.TunnelAddress {
+		return false
+	}
+
+	p.d.AwaitLoaded(ctx) // a poll may begin before the stored reports have been read
+
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 
-	return p.last == nil && p.address == trust.TunnelAddress && len(p.r.reports) > 0
+	return p.last == nil && len(p.r.reports) > 0
 }
 
 // awaitTunnel repeats an exchange that has failed with err, until one succeeds or the deadline has passed.

@@ -144,7 +144,7 @@ func (p *poller) poll(ctx context.Context) (*answer, error) {
 
 	switch {
 	case err == nil:
-	case p.expectsTunnel():
+	case p.expectsTunnel(ctx):
 		return p.awaitTunnel(ctx, began.Add(exchangeTimeout), err)
 	case p.d.o.Resumed().After(began): // this process was stopped meanwhile
 		return p.exchange(ctx, exchangeTimeout)
