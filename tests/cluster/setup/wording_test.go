@@ -16,8 +16,8 @@ func TestPath_Length(t *testing.T) {
 		words += len(strings.Fields(path + rest))
 	}
 
-	if words > 5000 {
-		t.Errorf("the five pages have %d words, want at most 5,000; move exceptions to the reference", words)
+	if words > 4000 {
+		t.Errorf("the five pages have %d words, want at most 4,000; move exceptions to the reference", words)
 	}
 }
 
