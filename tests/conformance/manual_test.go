@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/conformance"
@@ -21,6 +22,34 @@ func TestManual_UsesEveryPicture(t *testing.T) {
 	if want := "no page uses docs/pictures/stray.png"; len(got) != 1 || got[0] != want {
 		t.Errorf("got %q, want only the planted %q", got, want)
 	}
+}
+
+// TestManual_BeginsWithChangedDefaults keeps one table of the changed defaults at the start of the next
+// release's changelog and of its upgrade notes. Directly after a release, neither section exists.
+func TestManual_BeginsWithChangedDefaults(t *testing.T) {
+	const header = "| what changes | who is affected | to keep the former behaviour |\n"
+	changelog := firstParagraph(t, "CHANGELOG.md", "## Unreleased")
+	notes := firstParagraph(t, "docs/how-to/upgrade.md", "### Upgrading to the next release")
+
+	if changelog != notes {
+		t.Errorf("the changelog begins with:\n%s\n\nbut the upgrade notes begin with:\n%s", changelog, notes)
+	}
+	if changelog != "" && !strings.HasPrefix(changelog, header) {
+		t.Errorf("the changelog begins with %q, want a table with the header %q", changelog, header)
+	}
+}
+
+// firstParagraph returns the paragraph or the table below a heading, or "" if the page lacks the heading.
+func firstParagraph(tb testing.TB, page, heading string) string {
+	tb.Helper()
+	text, err := mustTree(tb).Read(page)
+	if err != nil {
+		tb.Fatal(err)
+	}
+
+	_, section, _ := strings.Cut(string(text), "\n"+heading+"\n\n")
+	paragraph, _, _ := strings.Cut(section, "\n\n")
+	return paragraph
 }
 
 // TestManual_ChecksNameThePlace shows that each of these checks can fail.
