@@ -157,7 +157,7 @@ func (c *call) a2aStream(stream func(context.Context, func([]byte) error) error)
 	c.streamHeaders()
 	c.took = time.Since(c.start)
 	c.w.WriteHeader(http.StatusOK)
-	out := &handlerSink{w: c.w, rc: http.NewResponseController(c.w)}
+	out := c.newSink()
 	defer out.close()
 	var writing sync.Mutex
 	quiet := time.NewTimer(a2aSilence)

@@ -60,7 +60,7 @@ func (c *call) shownAgent(tenantID, agentID string, shown func(*agent.Agent) boo
 // boughtAgent describes an agent whose offer the caller's tenant has accepted, or returns nil.
 // hidden says that the tenant has an agent with the same id, and doesn't offer that.
 func (c *call) boughtAgent(agentID string, hidden bool) (*a2aAgent, error) {
-	r, err := c.elsewhere(agentID)
+	r, err := c.s.o.Placement.RemoteAgent(c.ctx(), c.auth, agentID)
 	if err != nil || r == nil || r.Pinned == nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ const (
 )
 
 // wantsWhole reports whether the request's address asks for each answer in one piece.
-func (c *call) wantsWhole() bool { return strings.Contains(c.route.Template, wholeVerb) }
+func (c *call) wantsWhole() bool { return strings.Contains(c.served.Template, wholeVerb) }
 
 // publicCard responds with the card of a public agent that the query names.
 func (c *call) publicCard() error {
@@ -51,7 +51,7 @@ func (c *call) agentCard() error {
 // if exactly one tenant has a public agent with the id.
 func (c *call) anonymousCard() error {
 	agentID := c.params.ByName("agent_id")
-	publicPath := strings.Replace(c.route.Template, "{agent_id}", "TENANT/AGENT", 1)
+	publicPath := strings.Replace(c.served.Template, "{agent_id}", "TENANT/AGENT", 1)
 	refusal := fault.New(fault.Unauthorized,
 		"An API key is required. If the agent is public, get its A2A Agent Card from %s instead.", publicPath)
 

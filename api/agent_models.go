@@ -150,7 +150,7 @@ func (c *call) findAgent(agentID string) (*agent.Agent, agent.Details, error) {
 	if !id.Valid(agentID) || !ownership.MayRun(c.auth, agentID) {
 		return nil, agent.Details{}, none
 	}
-	remote, err := c.elsewhere(agentID)
+	remote, err := c.s.o.Placement.RemoteAgent(c.ctx(), c.auth, agentID)
 	if err != nil {
 		return nil, agent.Details{}, err
 	}
@@ -212,7 +212,7 @@ func (c *call) modelsAndAgents(read storage.Read) ([]model.Info, error) {
 	if err != nil || !c.auth.Has(tenancy.RunsCreate) {
 		return infos, err
 	}
-	agents, err := c.callableAgents(c.ctx())
+	agents, err := callableAgents(c.ctx(), c.s.o.Catalog, c.s.o.Placement, c.auth)
 	all := slices.Clone(infos)
 	for _, a := range agents {
 		info := model.Info{

@@ -17,7 +17,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func agents(c *call) resource[agent.Agent, agent.Agent] {
+// agents describes how a tenant's agents are read and written.
+func (c *call) agents() resource[agent.Agent, agent.Agent] {
 	return resource[agent.Agent, agent.Agent]{
 		noun: "agent", plural: "agents", param: "agent_id",
 		get: c.s.o.Catalog.GetAgent, list: c.s.o.Catalog.ListAgents,
@@ -130,7 +131,7 @@ func (c *call) agentMissing(agentID string) bool {
 	if !fault.Is(err, fault.NotFound) {
 		return false
 	}
-	hosted, err := c.elsewhere(agentID)
+	hosted, err := c.s.o.Placement.RemoteAgent(c.ctx(), c.auth, agentID)
 	return err == nil && hosted == nil
 }
 
@@ -164,5 +165,5 @@ func (c *call) revertAgent() error {
 	}
 
 	found := append(c.agentWarnings(a), c.agentImpact(before, a)...)
-	return c.result(index, nil, http.StatusOK, append([]member{{"agent", a}}, warnings(found)...)...)
+	return c.result(index, nil, http.StatusOK, member{"agent", a}, warnings(found))
 }

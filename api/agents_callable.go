@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
@@ -29,11 +30,13 @@ type CallableAgent struct {
 
 // callableAgents lists by id the tenant's agents that aren't inactive, and the agents elsewhere to
 // which its routes lead. A member gets only those that its credential lists.
-func (c *call) callableAgents(ctx context.Context) ([]CallableAgent, error) {
+func callableAgents(
+	ctx context.Context, catalog *agent.Catalog, placer *placement.Placer, auth *tenancy.Auth,
+) ([]CallableAgent, error) {
 	var list []CallableAgent
 	own := make(map[string]bool)
 	for cursor, more := "", true; more; more = cursor != "" {
-		page, next, _, err := c.s.o.Catalog.ListAgents(ctx, storage.Read{}, c.auth.TenantID, cursor, 500)
+		page, next, _, err := catalog.ListAgents(ctx, storage.Read{}, auth.TenantID, cursor, 500)
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +47,7 @@ func (c *call) callableAgents(ctx context.Context) ([]CallableAgent, error) {
 		}
 		cursor = next
 	}
-	remote, err := c.s.o.Placement.RemoteAgents(ctx, c.auth)
+	remote, err := placer.RemoteAgents(ctx, auth)
 	if err != nil {
 		return nil, err
 	}
@@ -53,15 +56,15 @@ func (c *call) callableAgents(ctx context.Context) ([]CallableAgent, error) {
 			list = append(list, callableRemote(&remote[i]))
 		}
 	}
-	list = slices.DeleteFunc(list, func(a CallableAgent) bool { return !ownership.MayRun(c.auth, a.ID) })
+	list = slices.DeleteFunc(list, func(a CallableAgent) bool { return !ownership.MayRun(auth, a.ID) })
 	slices.SortFunc(list, func(a, b CallableAgent) int { return strings.Compare(a.ID, b.ID) })
 	return list, nil
 }
 
 // ownCallableAgent returns an agent that the tenant has defined, or nil if there is none or it's inactive.
-func (c *call) ownCallableAgent(ctx context.Context, agentID string) (*CallableAgent, error) {
-	a, _, err := c.s.o.Catalog.GetAgent(ctx, storage.Read{}, c.auth.TenantID, agentID)
-	if fault.Is(err, fault.NotFound) || err == nil && a.Status == agent.Inactive || !ownership.MayRun(c.auth, agentID) {
+func ownCallableAgent(ctx context.Context, catalog *agent.Catalog, auth *tenancy.Auth, agentID string) (*CallableAgent, error) {
+	a, _, err := catalog.GetAgent(ctx, storage.Read{}, auth.TenantID, agentID)
+	if fault.Is(err, fault.NotFound) || err == nil && a.Status == agent.Inactive || !ownership.MayRun(auth, agentID) {
 		return nil, nil
 	}
 	if err != nil {

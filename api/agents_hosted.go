@@ -61,11 +61,11 @@ func (c *call) getAgent() error {
 	if c.auth.Owner() != "" {
 		return c.getMemberAgent()
 	}
-	err := get(agents)(c)
+	err := c.agents().serveGet(c)
 	if !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	switch hosted, failed := c.elsewhere(c.param("agent_id")); {
+	switch hosted, failed := c.s.o.Placement.RemoteAgent(c.ctx(), c.auth, c.param("agent_id")); {
 	case failed != nil:
 		return failed
 	case hosted == nil:
@@ -75,17 +75,12 @@ func (c *call) getAgent() error {
 	}
 }
 
-// elsewhere finds an agent hosted elsewhere that runs can be routed to; it returns nil if there is none.
-func (c *call) elsewhere(agentID string) (*placement.RemoteAgent, error) {
-	return c.s.o.Placement.RemoteAgent(c.ctx(), c.auth, agentID)
-}
-
 // hostedBy returns err, unless the agent is hosted elsewhere and appears in the tenant's lists: then the error says who hosts it.
 func (c *call) hostedBy(agentID string, err error) error {
 	if !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	hosted, failed := c.elsewhere(agentID)
+	hosted, failed := c.s.o.Placement.RemoteAgent(c.ctx(), c.auth, agentID)
 	if failed != nil || hosted == nil || len(hosted.Hosts) == 0 {
 		return err
 	}
@@ -103,7 +98,7 @@ func (c *call) listAgents() error {
 		return err
 	}
 	if len(hosted) == 0 {
-		return list(agents)(c)
+		return c.agents().serveList(c)
 	}
 	return listSome(c, "agents", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]listedAgent, string, uint64, error) {
 		after, err := tenancy.ParseCursor(cursor, tenantID, "agents", "")

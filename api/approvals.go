@@ -88,7 +88,7 @@ func (c *call) checkRequiredApprovals(prefix, agentID string, toolIDs []string) 
 func (c *call) mayHaveTool(agentID string, wanted *agent.Tool) (bool, error) {
 	seen := map[string]bool{agentID: true}
 	for next := []string{agentID}; len(next) > 0; next = next[1:] {
-		if hosted, err := c.elsewhere(next[0]); err != nil || hosted != nil {
+		if hosted, err := c.s.o.Placement.RemoteAgent(c.ctx(), c.auth, next[0]); err != nil || hosted != nil {
 			return true, err
 		}
 		a, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, c.auth.TenantID, next[0])

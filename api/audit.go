@@ -89,7 +89,7 @@ func (c *call) listAudit() error {
 	if f.Omitted != nil {
 		hideDetails(records)
 		members = append(members, member{"omitted_actions", f.Omitted})
-		members = append(members, warnings([]string{omissionWarning})...)
+		members = append(members, warnings([]string{omissionWarning}))
 	}
 	return c.reply(http.StatusOK, members...)
 }
@@ -102,9 +102,6 @@ func (c *call) trustDomainsOf(read storage.Read, organization string) ([]string,
 	}
 
 	domains := []string{organization}
-	if c.s.o.Peerings == nil {
-		return domains, nil
-	}
 
 	const pageSize = 200
 	for cursor := ""; ; {

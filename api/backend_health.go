@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -142,4 +143,17 @@ func (s *Server) newOfferJudge() *offerhealth.Judge {
 			return last
 		},
 	})
+}
+
+// backendWarnings returns a warning for each backend that is unhealthy.
+func (c *call) backendWarnings() (found []string) {
+	probed := c.s.probes.get(c.ctx(), c.s.o.Models.Health)
+	outcomes, members := c.s.backendOutcomes(c.ctx(), false)
+	for _, name := range slices.Sorted(maps.Keys(probed)) {
+		facts := backendFacts{name: name, probed: probed[name], last: outcomes[name], inCluster: members > 1}
+		if healthy, reason := c.judgeBackend(facts); !healthy {
+			found = append(found, fmt.Sprintf("The model backend %s is unhealthy: %s", name, reason))
+		}
+	}
+	return found
 }

@@ -125,12 +125,12 @@ func (c *call) putBackend() error {
 	if body.Backend.Owners == nil && len(done.Tenants) > 0 {
 		body.Tenants = done.Tenants
 	}
-	done.Models, done.EmbeddingModels = c.modelsAt(name), c.embeddingModels(body.Tenants)
+	done.Models, done.EmbeddingModels = c.modelsAt(name), c.s.o.Memory.Models(c.ctx(), body.Tenants)
 	done.Warnings = append(done.Warnings, toollessWarnings(done.Models)...)
 	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Kind, done.Models)...)
 	done.Warnings = append(done.Warnings, variableWarnings("headers.", body.Backend.Headers, "use the literal value")...)
 	c.backendEdition(done.Description)
-	return c.result(index, nil, created(done.New), append([]member{{"backend", done.Description}}, warnings(done.Warnings)...)...)
+	return c.result(index, nil, created(done.New), member{"backend", done.Description}, warnings(done.Warnings))
 }
 
 // backendEdition sets the ETag of a backend, unless it comes from the node's settings.
@@ -184,7 +184,7 @@ func (c *call) testBackend() error {
 
 	others := func(m model.Info) bool { return !m.HasID(done.Model) }
 	found := toollessWarnings(slices.DeleteFunc(slices.Clone(c.modelsAt(name)), others))
-	return c.result(0, nil, http.StatusOK, append([]member{{"backend_test", done}}, warnings(found)...)...)
+	return c.result(0, nil, http.StatusOK, member{"backend_test", done}, warnings(found))
 }
 
 // exchanger is a gateway that exchanges retired automatic models.

@@ -56,7 +56,7 @@ func (c *call) putBackupTarget() error {
 		wrong = []string{"The first backup failed and will be retried: " + stored.LastFailure.Reason}
 	}
 	c.edition(stored.UpdatedAt)
-	return c.result(index, nil, created(isNew), append([]member{{"backup_target", stored}}, warnings(wrong)...)...)
+	return c.result(index, nil, created(isNew), member{"backup_target", stored}, warnings(wrong))
 }
 
 // backupRetention is the part of a backup target that a put keeps.

@@ -129,7 +129,7 @@ type bodyReader struct {
 
 // openBody returns a reader of the body, which ends at the route's size limit and after the time that a body of that size may take.
 func (c *call) openBody() (*bodyReader, error) {
-	limit := c.route.MaxBody
+	limit := c.served.MaxBody
 	limit = cmp.Or(limit, defaultBody)
 	if coding := c.r.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
 		return nil, fault.New(fault.UnsupportedMediaType, "Unsupported Content-Encoding %.64q; send the body uncompressed.", coding)
@@ -321,7 +321,7 @@ func (c *call) ownTenant(field, tenantID string) error {
 		return nil
 	}
 	own := c.auth.TenantID
-	if c.route.Admin && c.params.ByName("id") != "" {
+	if c.served.Admin && c.params.ByName("id") != "" {
 		own = c.params.ByName("id")
 	}
 	if tenantID != "" && tenantID != own {

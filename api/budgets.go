@@ -11,7 +11,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-func budgets(c *call) resource[budget.Budget, budget.Budget] {
+// budgets describes how a tenant's budgets are read and written.
+func (c *call) budgets() resource[budget.Budget, budget.Budget] {
 	s := c.s.o.Budgets
 	return resource[budget.Budget, budget.Budget]{
 		noun: "budget", plural: "budgets", param: "budget_id", get: s.Get, list: s.List, put: c.putBudget, delete: c.deleteBudget,

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -21,10 +22,12 @@ import (
 
 // call is one request being handled.
 type call struct {
-	s      *Server
-	w      http.ResponseWriter
-	r      *http.Request
-	route  *Route
+	s     *Server
+	w     http.ResponseWriter
+	r     *http.Request
+	route *Route
+	// served is what handlers know of the route. It is zero until the route has been found.
+	served servedRoute
 	params httprouter.Params
 	query  url.Values
 
@@ -86,6 +89,22 @@ type call struct {
 	broken  bool        // the body can't be read any further
 	start   time.Time
 	took    time.Duration // for streams: the time until the response began
+}
+
+// servedRoute is the part of a route that decides how its requests are read and answered.
+type servedRoute struct {
+	Method   string
+	Template string
+	// Scope is the scope that the route asks for.
+	Scope tenancy.Scope
+	// MaxBody is the maximum size of the body in bytes; 0 means the default.
+	MaxBody int64
+	// Admin is set for the routes of administrators, whose path may name another tenant.
+	Admin bool
+	// OpenAI is set if errors also have OpenAI's fields.
+	OpenAI bool
+	// TakesRuns is set if errors say whether a forwarded run has certainly not been accepted.
+	TakesRuns bool
 }
 
 func (c *call) ctx() context.Context { return c.r.Context() }
@@ -207,4 +226,13 @@ func (c *call) time(name string) (time.Time, error) {
 		return t, fault.Invalid(name, "%s must be a date or a timestamp, such as 2026-01-31T12:00:00Z.", name)
 	}
 	return t.UTC(), nil
+}
+
+// sourceIP returns the address from which the request comes, without the port.
+func (c *call) sourceIP() string {
+	host, _, err := net.SplitHostPort(c.r.RemoteAddr)
+	if err != nil {
+		return c.r.RemoteAddr
+	}
+	return host
 }

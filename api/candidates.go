@@ -55,7 +55,7 @@ func (c *call) candidate(agentID string, raw json.RawMessage) (*agent.Agent, err
 		return nil, err
 	}
 	a.Revision, a.CreatedAt, a.UpdatedAt, a.ManagedBy = 0, time.Time{}, time.Time{}, ""
-	r := agents(c)
+	r := c.agents()
 	if err := r.accept(c, agentID, a); err != nil {
 		return nil, err
 	}

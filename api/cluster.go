@@ -147,7 +147,7 @@ func (c *call) backup() error {
 	h.Set("Content-Length", strconv.FormatInt(b.Size, 10))
 	c.wrote, c.status = true, http.StatusOK
 	c.w.WriteHeader(http.StatusOK)
-	_, err = io.Copy(&handlerSink{w: c.w, rc: http.NewResponseController(c.w)}, b)
+	_, err = io.Copy(c.newSink(), b)
 	return err
 }
 
@@ -178,7 +178,7 @@ func (s *Server) JoinHandler() http.Handler { return s.handler(s.joining) }
 
 // joinCluster handles a node's request to become a member.
 func (c *call) joinCluster() error {
-	source := c.source().IP
+	source := c.sourceIP()
 	if err := c.s.joins.Allow(source); err != nil {
 		return err
 	}

@@ -2,8 +2,6 @@ package api
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/nexixai/agentos/storage"
 )
@@ -23,13 +21,5 @@ func (c *call) clusterFaults() (found []string) {
 		}
 	}
 
-	probed := c.s.probes.get(c.ctx(), c.s.o.Models.Health)
-	outcomes, members := c.s.backendOutcomes(c.ctx(), false)
-	for _, name := range slices.Sorted(maps.Keys(probed)) {
-		facts := backendFacts{name: name, probed: probed[name], last: outcomes[name], inCluster: members > 1}
-		if healthy, reason := c.judgeBackend(facts); !healthy {
-			found = append(found, fmt.Sprintf("The model backend %s is unhealthy: %s", name, reason))
-		}
-	}
-	return found
+	return append(found, c.backendWarnings()...)
 }

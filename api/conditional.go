@@ -17,10 +17,10 @@ const maxPrecondition = 1 << 10
 // ignored it would overwrite what the headers protect.
 func (c *call) preconditions() error {
 	match, none := c.r.Header.Values("If-Match"), c.r.Header.Values("If-None-Match")
-	putsByPost := c.route.Template == "/v1/federation/offers" || c.route.Template == "/v1/agents/{agent_id}:revert"
+	putsByPost := c.served.Template == "/v1/federation/offers" || c.served.Template == "/v1/agents/{agent_id}:revert"
 	changes := c.r.Method != http.MethodPost || putsByPost
 	switch {
-	case c.route.Method == http.MethodGet, !changes, len(match)+len(none) == 0:
+	case c.served.Method == http.MethodGet, !changes, len(match)+len(none) == 0:
 		return nil
 	case len(none) > 0 && len(match) > 0:
 		return fault.Invalid("If-None-Match", "If-None-Match must not be combined with If-Match.")

@@ -9,15 +9,15 @@ import (
 // browserPages lets web pages of the allowed origins call h from a browser (WHATWG Fetch, section 3.3). An origin is a scheme, a host and
 // maybe a port; "*" allows all. That is safe as far as browsers go, because they never add a credential by themselves here: a page has to
 // know a key. The requested headers are allowed as they are: OpenAI's clients send many of their own.
-func browserPages(allowed []string, h http.Handler) http.Handler {
-	if len(allowed) == 0 {
+func (s *Server) browserPages(h http.Handler) http.Handler {
+	if len(s.o.AllowedOrigins) == 0 {
 		return h
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()
 		header.Add("Vary", "Origin")
 		origin := r.Header.Get("Origin")
-		if origin == "" || !allowsOrigin(allowed, origin) {
+		if origin == "" || !s.allowsOrigin(origin) {
 			h.ServeHTTP(w, r)
 			return
 		}
@@ -37,6 +37,6 @@ func browserPages(allowed []string, h http.Handler) http.Handler {
 	})
 }
 
-func allowsOrigin(allowed []string, origin string) bool {
-	return slices.ContainsFunc(allowed, func(a string) bool { return a == "*" || strings.EqualFold(a, origin) })
+func (s *Server) allowsOrigin(origin string) bool {
+	return slices.ContainsFunc(s.o.AllowedOrigins, func(a string) bool { return a == "*" || strings.EqualFold(a, origin) })
 }

@@ -97,7 +97,7 @@ func (c *call) refuseLocal(name string) error {
 	const path = "/v1/federation/peerings/{peering_id}"
 	switch {
 	case name == id.LocalPeerings && fault.Is(err, fault.NotFound):
-	case err != nil, !p.IsLocal(), c.route.Template == path+"/exports", c.route.Template == path+":reattach":
+	case err != nil, !p.IsLocal(), c.served.Template == path+"/exports", c.served.Template == path+":reattach":
 		return err
 	}
 	return fault.New(fault.Conflict, "%s connects tenants of this cluster; this operation must name a peering with another "+

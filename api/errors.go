@@ -119,8 +119,8 @@ func RetryAfter(d time.Duration) string { return strconv.Itoa(max(int(math.Ceil(
 
 // writeError responds with err and returns the status.
 func (c *call) writeError(err error) int {
-	b, f := errorValue(err, c.route != nil && c.route.OpenAI)
-	if c.route != nil && c.route.takes && !c.handed {
+	b, f := errorValue(err, c.served.OpenAI)
+	if c.served.TakesRuns && !c.handed {
 		b.Details = maps.Clone(b.Details)
 		b.Details["not_taken"] = true
 	}
@@ -145,9 +145,6 @@ func (c *call) writeError(err error) int {
 	if f.ResponseTooLarge() { // SDKs repeat every 503, and each attempt is paid
 		h.Del("Retry-After")
 		h.Set("X-Should-Retry", "false")
-	}
-	if b.Code == fault.Unauthorized {
-		h.Set("WWW-Authenticate", c.challenge())
 	}
 	c.outHeaders()
 	tenantID := ""

@@ -92,7 +92,7 @@ func (c *call) stream(cursor *event.Cursor) error {
 	if first.Final {
 		cursor.Close()
 		c.w.WriteHeader(http.StatusOK)
-		out := &handlerSink{w: c.w, rc: http.NewResponseController(c.w)} // chunked like every stream: the last chunk marks it as complete
+		out := c.newSink() // chunked like every stream: the last chunk marks it as complete
 		if out.write(begin) == nil {
 			out.finish()
 		}
@@ -111,7 +111,8 @@ func (c *call) stream(cursor *event.Cursor) error {
 		return err
 	}
 	st := &eventStream{
-		s: c.s, cursor: cursor, allowed: allowed, first: begin, checked: time.Now(),
+		log: c.s.log, behind: c.s.o.Behind, streams: c.s.streams,
+		cursor: cursor, allowed: allowed, first: begin, checked: time.Now(),
 	}
 	hj, ok := c.w.(http.Hijacker)
 	if ok && c.r.ProtoMajor == 1 && c.r.ProtoMinor == 1 && c.r.TLS == nil {
@@ -126,7 +127,7 @@ func (c *call) stream(cursor *event.Cursor) error {
 		}
 	}()
 	c.w.WriteHeader(http.StatusOK)
-	out := &handlerSink{w: c.w, rc: http.NewResponseController(c.w)}
+	out := c.newSink()
 	if quiet := st.run(place.ctx, out); !quiet {
 		return nil
 	}

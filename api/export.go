@@ -31,7 +31,7 @@ func (c *call) exportTenant() error {
 	c.w.Header().Set("Content-Type", "application/jsonl")
 	c.wrote, c.status = true, http.StatusOK
 	c.w.WriteHeader(http.StatusOK)
-	out := bufio.NewWriter(&handlerSink{w: c.w, rc: http.NewResponseController(c.w)})
+	out := bufio.NewWriter(c.newSink())
 	if err = c.s.o.Tenants.Export(c.ctx(), read, tenantID, out); err != nil {
 		body, _ := errorValue(err, false)
 		_ = json.NewEncoder(out).Encode(map[string]any{"error": body}) // a client that misses it also misses the head

@@ -100,16 +100,16 @@ func (s *Server) FederationHandler() http.Handler { return s.handler(s.federatio
 // federationHealth responds with the listener's health, and tells peers which process answers.
 func (c *call) federationHealth() error {
 	if c.r.TLS != nil && len(c.r.TLS.PeerCertificates) > 0 {
-		c.nameInstance()
+		c.s.nameInstance(c.w.Header())
 	}
 	return health("federation")(c)
 }
 
 // nameInstance adds this process's instance id to the response. A node that has lost its cluster
 // doesn't claim its identity, which the cluster may have given to another process.
-func (c *call) nameInstance() {
-	if f := c.s.o.Federation; f != nil && f.InstanceID != "" && (f.Connected == nil || f.Connected() == nil) {
-		c.w.Header().Set(instance.Header, f.InstanceID)
+func (s *Server) nameInstance(header http.Header) {
+	if f := s.o.Federation; f != nil && f.InstanceID != "" && (f.Connected == nil || f.Connected() == nil) {
+		header.Set(instance.Header, f.InstanceID)
 	}
 }
 
@@ -244,7 +244,7 @@ func (c *call) actAs(tenantID string) error {
 	if err != nil {
 		return err
 	}
-	auth.Session = &tenancy.SessionInfo{IP: c.source().IP, UserAgent: c.source().UserAgent}
+	auth.Session = &tenancy.SessionInfo{IP: c.sourceIP(), UserAgent: c.source().UserAgent}
 	c.auth = auth
 	return nil
 }
@@ -300,7 +300,7 @@ func (c *call) againIfCurrent() (func(context.Context) error, error) {
 }
 
 // again returns a function that checks the caller's rights again while a stream is open.
-func (c *call) again() (func(context.Context) error, error) { return c.againWith(c.route.Scope) }
+func (c *call) again() (func(context.Context) error, error) { return c.againWith(c.served.Scope) }
 
 // againWith is like again, for another scope than the route's.
 func (c *call) againWith(scope tenancy.Scope) (func(context.Context) error, error) {

@@ -17,7 +17,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func routes(c *call) resource[placement.Definition, shownRoute] {
+// routes describes how a tenant's routes are read and written.
+func (c *call) routes() resource[placement.Definition, shownRoute] {
 	o := c.s.o.Routes
 	namesLimit := false // the body of a put has a limit on the data class
 
@@ -132,7 +133,7 @@ func (c *call) explainRoute() error {
 		return fault.Invalid("run_request", "The body must have the form {\"run_request\": {\"agent_id\": …}}.")
 	}
 	if body.Selector != nil {
-		if err := normalizeSelector(body.Selector); err != nil {
+		if err := placement.NormalizeSelector(body.Selector); err != nil {
 			return err
 		}
 	}

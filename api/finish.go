@@ -28,6 +28,9 @@ func (c *call) finish(err error) {
 		forward := c.refusedRun(f) // before the body is dropped
 		if !c.wrote && !c.hijacked {
 			c.dropBody()
+			if code == fault.Unauthorized {
+				c.w.Header().Set("WWW-Authenticate", c.challenge())
+			}
 			c.status = c.writeError(err)
 		}
 		c.refused(f, forward)
@@ -97,7 +100,7 @@ func (c *call) refused(f *fault.Error, forward map[string]any) {
 	}
 	rec := audit.Record{
 		Principal: "anonymous", Action: "http." + strings.ToLower(c.r.Method), Resource: c.route.Template, Outcome: string(code),
-		CorrelationID: c.correlationID, Details: map[string]any{"source": c.source().IP},
+		CorrelationID: c.correlationID, Details: map[string]any{"source": c.sourceIP()},
 	}
 	maps.Copy(rec.Details, forward)
 	if c.auth != nil {

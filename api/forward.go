@@ -40,7 +40,7 @@ func (c *call) readForward() (req *forward.Request, agentID string, create run.R
 	if err := c.agrees(f.Auth); err != nil && c.peer == nil {
 		return nil, "", create, err
 	}
-	if err := normalizeSelector(&f.Selector); err != nil {
+	if err := placement.NormalizeSelector(&f.Selector); err != nil {
 		return nil, "", create, within("forward", err)
 	}
 	if raw := bytes.TrimSpace(f.Run); len(raw) == 0 || raw[0] != '{' {
@@ -66,18 +66,6 @@ func (c *call) readForward() (req *forward.Request, agentID string, create run.R
 		c.continueTrace(f.Traceparent)
 	}
 	return &f.Request, r.AgentID, create, nil
-}
-
-// normalizeSelector splits a stack_id of the form ORG/NODE, and rejects an unknown model tier.
-func normalizeSelector(s *run.Selector) error {
-	if err := placement.SplitName("target_selector.stack_id", &s.Organization, &s.StackID); err != nil {
-		return err
-	}
-	switch s.PreferredModelTier {
-	case "", "fast", "balanced", "premium":
-		return nil
-	}
-	return fault.Invalid("target_selector.preferred_model_tier", "preferred_model_tier must be fast, balanced or premium.")
 }
 
 // forwardRun creates a run on a target that matches the caller's selector.

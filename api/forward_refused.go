@@ -25,7 +25,7 @@ func (c *call) countForward(agentID, outcome string) {
 // refusedRun returns the audit details for a peer's forward that has ended with f, wherever that was
 // decided. It returns nil for other requests, and beyond the peer's rate.
 func (c *call) refusedRun(f *fault.Error) map[string]any {
-	if c.peer == nil || c.route == nil || !c.route.takes {
+	if c.peer == nil || !c.served.TakesRuns {
 		return nil
 	}
 	undecided := c.handed && f.Details["refused_attempt"] == nil && (f.Code.Retryable() || f.Code == fault.Internal)

@@ -153,8 +153,7 @@ func (c *call) putGrant() error {
 	c.index = index
 	c.w.Header().Set("ETag", change.After.ETag)
 	found := slices.Concat(change.Warnings, change.Notices, c.soldAgentWarnings(change.After))
-	members := append([]member{{"grant", change.After}}, warnings(found)...)
-	return c.result(index, nil, created(change.Before == nil), members...)
+	return c.result(index, nil, created(change.Before == nil), member{"grant", change.After}, warnings(found))
 }
 
 // soldAgentWarnings returns what fails in the runs under the offers of a stored grant.
@@ -201,7 +200,7 @@ func (c *call) planGrant() error {
 		}
 	}
 
-	members := append([]member{{"plan", p}}, warnings(change.Warnings)...)
+	members := []member{{"plan", p}, warnings(change.Warnings)}
 	if len(change.Notices) > 0 {
 		members = append(members, member{"notices", change.Notices})
 	}

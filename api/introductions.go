@@ -32,7 +32,7 @@ func (c *call) introduce() error {
 		notes = append(notes, p.Organization+" runs a version that does not support introductions; the change takes effect "+
 			"after that organisation upgrades.")
 	}
-	return c.result(index, nil, http.StatusOK, append([]member{{"peering", p}}, warnings(notes)...)...)
+	return c.result(index, nil, http.StatusOK, member{"peering", p}, warnings(notes))
 }
 
 // requestPeering asks an introduced organisation for a peering.
@@ -62,7 +62,7 @@ func (c *call) requestPeering() error {
 		AllowFormerName: body.AllowFormerName,
 	})
 	notes := c.addressWarnings(netscope.Public, body.URL)
-	return c.result(index, err, http.StatusCreated, append([]member{{"peering", p}}, warnings(notes)...)...)
+	return c.result(index, err, http.StatusCreated, member{"peering", p}, warnings(notes))
 }
 
 func (c *call) acceptRequest() error {
@@ -76,7 +76,7 @@ func (c *call) acceptRequest() error {
 	}
 	p, index, err := c.s.o.Introductions.Accept(c.ctx(), c.actor(), organization, body)
 	notes := c.acceptanceWarnings(p, body.OwnURL)
-	return c.result(index, err, http.StatusCreated, append([]member{{"peering", p}}, warnings(notes)...)...)
+	return c.result(index, err, http.StatusCreated, member{"peering", p}, warnings(notes))
 }
 
 func (c *call) declineRequest() error {

@@ -8,7 +8,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/oidc"
 )
 
-func issuers(c *call) resource[oidc.Issuer, oidc.Issuer] {
+// issuers describes how the cluster's issuers of tokens are read and written.
+func (c *call) issuers() resource[oidc.Issuer, oidc.Issuer] {
 	s := c.s.o.Issuers
 	return resource[oidc.Issuer, oidc.Issuer]{
 		noun: "issuer", plural: "issuers", param: "issuer_id", get: s.Get, put: s.Put, delete: s.Delete,
@@ -47,7 +48,7 @@ func (c *call) explainToken() error {
 			e.Accepted, e.Reason = false, fault.Of(err).Message
 		}
 	}
-	return c.reply(http.StatusOK, append([]member{{"explanation", e}}, warnings(e.Warnings)...)...)
+	return c.reply(http.StatusOK, member{"explanation", e}, warnings(e.Warnings))
 }
 
 // signIns tells who has no credential yet how to get one. It reads this node's memory only.

@@ -22,7 +22,7 @@ func (c *call) issueKey() error {
 		return err
 	}
 	warned := warnings(append(c.sharedMemoryWarnings(tenantID, k.AgentIDs), c.keyAgentWarnings(tenantID, k.AgentIDs)...))
-	return c.result(index, nil, c.posted(replayed), append([]member{{"key", k}}, warned...)...)
+	return c.result(index, nil, c.posted(replayed), member{"key", k}, warned)
 }
 
 func (c *call) listKeys() error {
@@ -92,5 +92,5 @@ func (c *call) revokeKey() error {
 	if unread != nil {
 		texts = []string{uncheckedRevocation}
 	}
-	return c.result(index, nil, http.StatusOK, warnings(texts)...)
+	return c.result(index, nil, http.StatusOK, warnings(texts))
 }

@@ -42,3 +42,11 @@ func orEmpty[T any](items []T) []T {
 	}
 	return items
 }
+
+// warnings returns the field that holds warnings. A response omits the field if there are none.
+func warnings(texts []string) member {
+	if len(texts) == 0 {
+		return member{}
+	}
+	return member{"warnings", texts}
+}

@@ -46,17 +46,22 @@ const (
 
 // serveMCP responds to a message of the Model Context Protocol.
 func (c *call) serveMCP() error {
-	if origin := c.r.Header.Get("Origin"); origin != "" && !allowsOrigin(c.s.o.AllowedOrigins, origin) {
+	if origin := c.r.Header.Get("Origin"); origin != "" && !c.s.allowsOrigin(origin) {
 		return fault.New(fault.Forbidden, "Browser requests from the origin %.200q are not allowed.", origin).
 			With("field", "Origin")
 	}
 	if !c.auth.Has(tenancy.RunsRead) { // the caller would start runs and never get their results
-		return fault.New(fault.Forbidden, "The credential lacks the required scope %s.", tenancy.RunsRead).
-			With("scope", string(tenancy.RunsRead))
+		return errScope(tenancy.RunsRead)
 	}
 	q := &MCPRequest{
 		Wait: defaultMCPWait, PrincipalID: c.auth.Principal.ID, KeyID: c.auth.KeyID, Origin: c.origin(),
-		API: c.asCaller(), Agents: c.callableAgents, OwnAgent: c.ownCallableAgent,
+		API: c.asCaller(),
+		Agents: func(ctx context.Context) ([]CallableAgent, error) {
+			return callableAgents(ctx, c.s.o.Catalog, c.s.o.Placement, c.auth)
+		},
+		OwnAgent: func(ctx context.Context, agentID string) (*CallableAgent, error) {
+			return ownCallableAgent(ctx, c.s.o.Catalog, c.auth, agentID)
+		},
 	}
 	if c.query.Has("wait_seconds") {
 		n, err := strconv.Atoi(c.query.Get("wait_seconds"))
@@ -77,7 +82,7 @@ func (c *call) serveMCP() error {
 	}
 
 	c.outHeaders()
-	c.s.o.MCP.Serve(&recordedWriter{c: c, rc: http.NewResponseController(c.w)}, c.r, q)
+	c.s.o.MCP.Serve(c.recordingWriter(), c.r, q)
 	if !c.wrote {
 		return context.Cause(c.ctx())
 	}
@@ -89,6 +94,11 @@ func (c *call) serveMCP() error {
 type recordedWriter struct {
 	c  *call
 	rc *http.ResponseController
+}
+
+// recordingWriter returns a writer through which another package can write the response.
+func (c *call) recordingWriter() http.ResponseWriter {
+	return &recordedWriter{c: c, rc: http.NewResponseController(c.w)}
 }
 
 // Header implements http.ResponseWriter.

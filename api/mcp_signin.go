@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -13,7 +12,7 @@ type partOfMCP struct{}
 
 // viaMCP reports whether the call is a request to /mcp, or one of its inner requests.
 func (c *call) viaMCP() bool {
-	return c.route != nil && c.route.Template == "/mcp" || c.ctx().Value(partOfMCP{}) != nil
+	return c.served.Template == "/mcp" || c.ctx().Value(partOfMCP{}) != nil
 }
 
 // innerContext returns ctx for a request that is made as a part of the call.
@@ -34,7 +33,7 @@ func (c *call) mcpMetadata() error {
 		return fault.New(fault.NotFound, "MCP sign-in is not configured; send an API key, or ask the operator to set an issuer's mcp.url.")
 	}
 	c.outHeaders()
-	r.ServeMetadata(&recordedWriter{c: c, rc: http.NewResponseController(c.w)}, c.r)
+	r.ServeMetadata(c.recordingWriter(), c.r)
 	return nil
 }
 

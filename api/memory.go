@@ -1,9 +1,7 @@
 package api
 
 import (
-	"context"
 	"net/http"
-	"time"
 
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/internal/fault"
@@ -30,7 +28,7 @@ func (c *call) listMemory() error {
 	}
 	items, next, index, err := c.s.o.Memory.List(c.ctx(), read, c.auth.TenantID, c.param("ns"), cursor, limit)
 	members := []member{listOf("memories", items), cursorOf(next)}
-	if name := c.embeddingModels([]string{c.auth.TenantID})[c.auth.TenantID]; name != "" {
+	if name := c.s.o.Memory.Models(c.ctx(), []string{c.auth.TenantID})[c.auth.TenantID]; name != "" {
 		members = append(members, member{"embedding_model", name})
 	}
 	return c.result(index, err, http.StatusOK, members...)
@@ -51,20 +49,6 @@ func (c *call) namespaceWarnings(namespace string) []string {
 		return nil
 	}
 	return []string{"Namespace " + namespace + " is empty; this tool will find nothing until documents are loaded."}
-}
-
-// embeddingModels returns the connected models that embed the memory of tenants, by tenant. It only
-// informs, so it waits briefly for the lists of models, and leaves out what it can't find.
-func (c *call) embeddingModels(tenants []string) map[string]string {
-	ctx, cancel := context.WithTimeout(c.ctx(), time.Second)
-	defer cancel()
-	models := make(map[string]string)
-	for _, tenantID := range tenants {
-		if name, _ := c.s.o.Memory.Model(ctx, tenantID); name != "" {
-			models[tenantID] = name
-		}
-	}
-	return models
 }
 
 func (c *call) putMemory() error {

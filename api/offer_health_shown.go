@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
-	"github.com/nexixai/agentos/storage"
 )
 
 // This file adds the health of offers to the responses that show them.
@@ -23,29 +22,6 @@ type soldOffer struct {
 	Unavailable *bool `json:"unavailable,omitempty"`
 	// Verdict is set if a limit refuses the buyer's runs, or a price that a tenant of this cluster hasn't accepted.
 	Verdict *run.Verdict `json:"verdict,omitempty"`
-}
-
-// judgeStored sets the health of offers whose grants it reads from the store. Only the peering's id and
-// the offer are set in sales. It returns the sales that have a grant.
-func (c *call) judgeStored(depth offerhealth.Depth, sales []offerhealth.Sale) (granted []offerhealth.Sale) {
-	if len(sales) == 0 {
-		return nil
-	}
-
-	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error { // or the health stays unknown
-		var p registry.Peering
-		for _, s := range sales {
-			if p.ID != s.PeeringID {
-				p, _ = registry.GetPeering(r, s.PeeringID)
-			}
-			if grant, ok := p.Export(s.Offer.TenantID); ok {
-				granted = append(granted, offerhealth.NewSale(&p, grant, s.Offer))
-			}
-		}
-		return nil
-	})
-	c.s.offerHealth.Mark(c.ctx(), depth, granted)
-	return granted
 }
 
 // judgeOwn sets the health of this cluster's offers.
@@ -61,7 +37,7 @@ func (c *call) judgeOwn(offers []soldOffer) {
 	}
 
 	refusals := make(map[*registry.OfferSummary]*run.Verdict)
-	for _, s := range c.judgeStored(offerhealth.ForList, sales) {
+	for _, s := range c.s.offerHealth.MarkStored(c.ctx(), offerhealth.ForList, sales) {
 		refusals[s.Offer], _ = c.s.offerHealth.GrantRefusal(c.ctx(), s) // or the verdict stays unknown
 	}
 
@@ -85,7 +61,7 @@ func (c *call) judgeLocalEntries(depth offerhealth.Depth, entries ...*offer.Entr
 		sales[i].Offer = &registry.OfferSummary{TenantID: c.auth.TenantID, AgentID: e.AgentID, Conditions: e.Conditions}
 	}
 
-	c.judgeStored(depth, sales)
+	c.s.offerHealth.MarkStored(c.ctx(), depth, sales)
 	for i, e := range entries {
 		e.Unavailable = sales[i].Offer.Unavailable
 	}

@@ -71,7 +71,7 @@ func (c *call) addOffer() error {
 		added.Warnings = slices.Concat(added.Warnings, c.offerWarnings(&added.Offer, a))
 	}
 
-	members := append([]member{{"offer", published}}, warnings(added.Warnings)...)
+	members := []member{{"offer", published}, warnings(added.Warnings)}
 	if id.IsLocalPeering(added.Offer.PeeringID) {
 		_ = c.s.o.Offered.Sync(c.ctx()) // the offer is stored in any case
 	}
@@ -202,7 +202,7 @@ func (c *call) publishedOffers() error {
 	for i := range page {
 		sales[i] = offerhealth.Sale{PeeringID: c.peer.peering.ID, Offer: &page[i].OfferSummary}
 	}
-	c.judgeStored(depth, sales)
+	c.s.offerHealth.MarkStored(c.ctx(), depth, sales)
 
 	return c.reply(http.StatusOK, listOf("offers", page), cursorOf(next))
 }
@@ -253,7 +253,7 @@ func (c *call) listCatalog() error {
 	}
 	c.judgeLocalEntries(offerhealth.ForList, listed...)
 
-	return c.result(0, err, http.StatusOK, append([]member{listOf("entries", entries), cursorOf(next)}, warnings(invalid)...)...)
+	return c.result(0, err, http.StatusOK, listOf("entries", entries), cursorOf(next), warnings(invalid))
 }
 
 // catalogEntry returns the names in the path of a partner's offer.

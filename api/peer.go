@@ -81,21 +81,6 @@ func (c *call) peerCapabilities() error {
 	return c.replyTagged(offer.Digest, member{"capabilities", offer})
 }
 
-// offer returns what this node can do for the caller.
-func (c *call) offer(read storage.Read) (*registry.Capabilities, error) {
-	a := &c.s.o.About
-	offer := registry.Capabilities{Supports: a.Capabilities(), Contract: Contract(), Limits: a.Limits()}
-	add := c.offerTenant
-	if c.peer != nil {
-		add = c.offerPeer
-	}
-	err := add(read, &offer)
-	if err == nil {
-		offer.Digest, err = digest(offer)
-	}
-	return &offer, err
-}
-
 // digest returns a hash of v's JSON encoding.
 func digest(v any) (string, error) {
 	raw, err := json.Marshal(v)
@@ -114,7 +99,7 @@ func (c *call) replyTagged(tag string, m member) error {
 		ready, free := c.s.o.Federation.Load()
 		h.Set("X-AgentOS-Ready", strconv.FormatBool(ready))
 		h.Set("X-AgentOS-Free-Slots", strconv.Itoa(free))
-		c.nameInstance()
+		c.s.nameInstance(h)
 	}
 	c.outHeaders()
 	if c.notModified(`"` + tag + `"`) {
@@ -222,4 +207,24 @@ func offered(infos []model.Info) registry.ModelsOffered {
 	slices.Sort(o.Backends)
 	o.Tiers, o.Backends = slices.Compact(o.Tiers), slices.Compact(o.Backends)
 	return o
+}
+
+// offer returns what this node can do for the caller.
+func (c *call) offer(read storage.Read) (*registry.Capabilities, error) {
+	offer := c.s.o.About.capabilities()
+	add := c.offerTenant
+	if c.peer != nil {
+		add = c.offerPeer
+	}
+
+	err := add(read, &offer)
+	if err == nil {
+		offer.Digest, err = digest(offer)
+	}
+	return &offer, err
+}
+
+// capabilities returns the part of this node's capabilities that is the same for every caller.
+func (a *About) capabilities() registry.Capabilities {
+	return registry.Capabilities{Supports: a.Capabilities(), Contract: Contract(), Limits: a.Limits()}
 }

@@ -136,9 +136,6 @@ func (c *call) discloseTenant(read storage.Read, t grantedTenant, caps *registry
 		if tooMany && g.Agents == nil { // a partial list would imply that the other agents don't exist here
 			caps.AgentsOmittedFor = append(caps.AgentsOmittedFor, g.TenantID)
 		}
-		if c.s.o.Routes == nil {
-			continue
-		}
 		if err := c.s.o.Routes.AddPassedOn(c.ctx(), g, caps); err != nil {
 			return err
 		}

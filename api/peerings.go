@@ -100,14 +100,14 @@ func (c *call) pair(in *peeringCreate) error {
 	if in.AllowFormerName {
 		notes = append(notes, c.formerNameWarnings()...)
 	}
-	return c.reply(c.posted(replayed), append(members, warnings(notes)...)...)
+	return c.reply(c.posted(replayed), append(members, warnings(notes))...)
 }
 
 func (c *call) acceptPeering(in *peeringCreate) error {
 	request := pairing.AcceptRequest{Token: in.Token, Fingerprint: in.ExpectFingerprint, URL: in.URL, AllowFormerName: in.AllowFormerName}
 	p, replayed, index, err := c.s.o.Peerings.Accept(c.ctx(), c.actor(), request)
 	c.audited = err != nil
-	return c.result(index, err, c.posted(replayed), append([]member{{"peering", p}}, warnings(c.acceptanceWarnings(p, ""))...)...)
+	return c.result(index, err, c.posted(replayed), member{"peering", p}, warnings(c.acceptanceWarnings(p, "")))
 }
 
 func (c *call) listPeerings() error {
@@ -136,7 +136,7 @@ func (c *call) getPeering() error {
 
 	c.edition(p.UpdatedAt)
 	notes := slices.Concat(c.omittedAgentWarnings(p), c.remainingDataWarnings(p, index))
-	return c.result(index, nil, http.StatusOK, append([]member{{"peering", p}}, warnings(notes)...)...)
+	return c.result(index, nil, http.StatusOK, member{"peering", p}, warnings(notes))
 }
 
 // findPeering reads a peering by its id, by the other organisation's name, or else by the id of a
@@ -224,7 +224,7 @@ func (c *call) putExports() error {
 	c.index = index
 	c.edition(p.UpdatedAt)
 	notes := slices.Concat(c.missingAgentWarnings(p.Exports), c.omittedAgentWarnings(p))
-	return c.reply(http.StatusOK, append([]member{{"exports", p.Exports}, {"peering", p}}, warnings(notes)...)...)
+	return c.reply(http.StatusOK, member{"exports", p.Exports}, member{"peering", p}, warnings(notes))
 }
 
 // grantLimits is the part of a grant that a put keeps.
@@ -319,7 +319,7 @@ func setPeering(state registry.PeeringState) func(*call) error {
 // certificate.
 func (c *call) joinPeering() error {
 	c.audited = true // Peerings.Join knows the reason, and audits it
-	source := c.source().IP
+	source := c.sourceIP()
 	if err := c.s.o.Peerings.Allow(source); err != nil {
 		c.audited = false
 		return err

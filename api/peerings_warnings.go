@@ -37,7 +37,7 @@ func (c *call) missingAgentWarnings(grants []registry.Grant) (out []string) {
 func (c *call) addressWarnings(partner netscope.Scope, ingress string) (out []string) {
 	addresses, remedy := []string{ingress}, "use the public URL of the ingress"
 	if ingress == "" {
-		if f := c.s.o.Federation; f == nil || f.Members == nil {
+		if c.s.o.Federation == nil || c.s.o.Federation.Members == nil {
 			return nil
 		}
 		addresses = c.s.o.Federation.Members()

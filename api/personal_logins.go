@@ -116,7 +116,7 @@ func (c *call) logOutOfTool() error {
 
 	index, err := c.s.o.ToolLogins.Logout(c.ctx(), c.actor(), t, owner)
 	ended := toolauth.PersonalLogin{ToolID: t.ID, PrincipalID: owner, Status: toolauth.Status{State: toolauth.Required}}
-	return c.result(index, err, http.StatusOK, append([]member{{"login", ended}}, warnings(notes)...)...)
+	return c.result(index, err, http.StatusOK, member{"login", ended}, warnings(notes))
 }
 
 // listToolLogins lists everybody's personal logins at a server.

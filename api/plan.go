@@ -77,41 +77,38 @@ func (p *putPlan) onlyMoves() bool {
 	return p.Action == planUpdate && len(p.Changes) == 1 && p.Changes[0].Member == "managed_by"
 }
 
-// plan responds with what a put of the same body would do.
-func plan[T, V any](of func(*call) resource[T, V]) func(*call) error {
-	return func(c *call) error {
-		r := of(c)
-		name, sent, err := r.read(c)
-		if err != nil {
-			return err
-		}
-		v, _, err := r.complete(c, name, sent)
-		if err != nil {
-			return err
-		}
-		p, after, err := r.planPut(v)
-		if err != nil {
-			return err
-		}
-		if scope := r.plan.readScope; scope != "" && !c.auth.Has(scope) {
-			for i := range p.Changes {
-				p.Changes[i].Before = nil
-			}
-		}
-		if r.warnings != nil {
-			c.bodyWarnings = append(c.bodyWarnings, r.warnings(after)...)
-		}
-
-		members := append([]member{{"plan", p}}, warnings(c.bodyWarnings)...)
-		if notices := r.noticesOf(after); len(notices) > 0 {
-			members = append(members, member{"notices", notices})
-		}
-		return c.reply(http.StatusOK, members...)
+// servePlan responds with what a put of the same body would do.
+func (r resource[T, V]) servePlan(c *call) error {
+	name, sent, err := r.read(c)
+	if err != nil {
+		return err
 	}
+	v, _, err := r.complete(c, name, sent)
+	if err != nil {
+		return err
+	}
+	p, after, err := r.planPut(v)
+	if err != nil {
+		return err
+	}
+	if scope := r.plan.readScope; scope != "" && !c.auth.Has(scope) {
+		for i := range p.Changes {
+			p.Changes[i].Before = nil
+		}
+	}
+	if r.warnings != nil {
+		c.bodyWarnings = append(c.bodyWarnings, r.warnings(after)...)
+	}
+
+	members := []member{{"plan", p}, warnings(c.bodyWarnings)}
+	if notices := r.noticesOf(after); len(notices) > 0 {
+		members = append(members, member{"notices", notices})
+	}
+	return c.reply(http.StatusOK, members...)
 }
 
 // planPut returns what a put of v would do, and what it would store.
-func (r *resource[T, V]) planPut(v T) (*putPlan, *V, error) {
+func (r resource[T, V]) planPut(v T) (*putPlan, *V, error) {
 	before, after, err := r.plan.compare(v)
 	if err != nil {
 		return nil, nil, err
@@ -151,7 +148,7 @@ func (p *planner[T, V]) encode(v *V) (encoded jsondiff.Value, err error) {
 
 // store puts v. A conditional put that changes only the object's set has none of a put's other
 // effects, so that adopting a schedule that the node has paused doesn't resume it.
-func (r *resource[T, V]) store(c *call, v T) (stored *V, isNew bool, index uint64, err error) {
+func (r resource[T, V]) store(c *call, v T) (stored *V, isNew bool, index uint64, err error) {
 	if r.plan == nil || r.plan.set(&v) == "" || c.etags == "" || c.etags == tenancy.NoEdition {
 		return r.put(c.ctx(), c.actor(), v)
 	}

@@ -21,7 +21,8 @@ type sentRuleset struct {
 	TenantID string `json:"tenant_id"`
 }
 
-func rulesets(c *call) resource[sentRuleset, policy.Stored] {
+// rulesets describes how a tenant's rulesets are read and written.
+func (c *call) rulesets() resource[sentRuleset, policy.Stored] {
 	return resource[sentRuleset, policy.Stored]{
 		noun: "ruleset", plural: "rulesets", param: "policy_id",
 		get: c.s.o.Rulesets.Get, list: c.s.o.Rulesets.List, delete: c.s.o.Rulesets.Delete,
@@ -116,5 +117,5 @@ func (c *call) putPrices() error {
 
 	unused := c.s.o.Prices.Unused(&request, c.s.o.Models.Backends())
 	notes := warnings(append(skipped.Warnings(), unused...))
-	return c.result(index, nil, http.StatusOK, append([]member{{"prices", prices}}, notes...)...)
+	return c.result(index, nil, http.StatusOK, member{"prices", prices}, notes)
 }

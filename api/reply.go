@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// member is one member of a response. A value without a name is an object whose members are all sent.
+// member is one field of a response. A value without a name is an object whose fields are all sent.
+// A response omits the zero value.
 type member struct {
 	name  string
 	value any
@@ -30,6 +31,10 @@ func (c *call) reply(status int, members ...member) error {
 	b := make([]byte, 0, 1024)
 	b = append(b, '{')
 	for _, m := range members {
+		if m.name == "" && m.value == nil {
+			continue
+		}
+
 		raw, err := json.Marshal(m.value)
 		if err != nil {
 			return fmt.Errorf("api: failed to encode %s: %w", m.name, err)

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"errors"
-	"net"
 	"net/http"
 	"net/url"
 	"runtime/debug"
@@ -159,7 +158,9 @@ func (c *call) find(rt *router) error {
 	case route == nil:
 		return c.s.noPath(rt, method, c.path)
 	}
-	c.route, c.params = route, params
+	c.route = route
+	c.served = route.served()
+	c.params = params
 	// An escaped slash is part of a name, and only the names of models and peers may contain one. Any other name would be
 	// split at the slash.
 	if params.ByName("model_id") == "" && params.ByName(qualifiedNode) == "" && strings.Contains(strings.ToLower(c.r.URL.RawPath), "%2f") {
@@ -258,9 +259,5 @@ func credential(h http.Header) (string, error) {
 
 // source returns where the request comes from.
 func (c *call) source() tenancy.Source {
-	host, _, err := net.SplitHostPort(c.r.RemoteAddr)
-	if err != nil {
-		host = c.r.RemoteAddr
-	}
-	return tenancy.Source{IP: host, UserAgent: c.r.UserAgent(), MCP: c.viaMCP()}
+	return tenancy.Source{IP: c.sourceIP(), UserAgent: c.r.UserAgent(), MCP: c.viaMCP()}
 }

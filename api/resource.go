@@ -53,77 +53,71 @@ type resource[T, V any] struct {
 	plan *planner[T, V]
 }
 
-func get[T, V any](of func(*call) resource[T, V]) func(*call) error {
-	return func(c *call) error {
-		r := of(c)
-		name, read, err := c.readOne(r.param)
-		if err != nil {
-			return err
+// serveGet responds with the object that the path names.
+func (r resource[T, V]) serveGet(c *call) error {
+	name, read, err := c.readOne(r.param)
+	if err != nil {
+		return err
+	}
+	v, index, err := r.get(c.ctx(), read, c.auth.TenantID, name)
+	members := []member{{r.noun, v}}
+	if err == nil {
+		c.edition(r.updated(v))
+		if r.status != nil {
+			members = append(members, r.status(v)...)
 		}
-		v, index, err := r.get(c.ctx(), read, c.auth.TenantID, name)
-		members := []member{{r.noun, v}}
+
+		found := r.noticesOf(v)
+		if r.warnsOnGet {
+			found = append(found, r.warnings(v)...)
+		}
+		members = append(members, c.warningFields(found)...)
+	}
+	return c.result(index, err, http.StatusOK, members...)
+}
+
+// serveList responds with one page of the tenant's objects.
+func (r resource[T, V]) serveList(c *call) error {
+	return listSome(c, r.plural, r.list)
+}
+
+// servePut stores the object in the body under the id in the path.
+func (r resource[T, V]) servePut(c *call) error {
+	name, sent, err := r.read(c)
+	if err != nil {
+		return err
+	}
+	c.planned = nil // a put takes the same body as a plan, but what it refers to must exist
+
+	var before, stored *V
+	var isNew bool
+	var index uint64
+	err = c.amend(func() (err error) {
+		var v T
+		v, before, err = r.complete(c, name, sent)
 		if err == nil {
-			c.edition(r.updated(v))
-			if r.status != nil {
-				members = append(members, r.status(v)...)
-			}
-
-			found := r.noticesOf(v)
-			if r.warnsOnGet {
-				found = append(found, r.warnings(v)...)
-			}
-			members = append(members, c.warningFields(found)...)
+			stored, isNew, index, err = r.store(c, v)
 		}
-		return c.result(index, err, http.StatusOK, members...)
+		return err
+	})
+	if err != nil {
+		return err
 	}
+	c.edition(r.updated(stored))
+
+	found := r.noticesOf(stored)
+	if r.consequences != nil {
+		found = append(found, r.consequences(before, stored)...)
+	}
+	if r.warnings != nil {
+		found = slices.Concat(c.bodyWarnings, r.warnings(stored), found)
+	}
+
+	members := append([]member{{r.noun, stored}}, c.warningFields(found)...)
+	return c.result(index, nil, created(isNew), members...)
 }
 
-func list[T, V any](of func(*call) resource[T, V]) func(*call) error {
-	return func(c *call) error {
-		r := of(c)
-		return listSome(c, r.plural, r.list)
-	}
-}
-
-func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
-	return func(c *call) error {
-		r := of(c)
-		name, sent, err := r.read(c)
-		if err != nil {
-			return err
-		}
-		c.planned = nil // a put takes the same body as a plan, but what it refers to must exist
-
-		var before, stored *V
-		var isNew bool
-		var index uint64
-		err = c.amend(func() (err error) {
-			var v T
-			v, before, err = r.complete(c, name, sent)
-			if err == nil {
-				stored, isNew, index, err = r.store(c, v)
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		c.edition(r.updated(stored))
-
-		found := r.noticesOf(stored)
-		if r.consequences != nil {
-			found = append(found, r.consequences(before, stored)...)
-		}
-		if r.warnings != nil {
-			found = slices.Concat(c.bodyWarnings, r.warnings(stored), found)
-		}
-
-		members := append([]member{{r.noun, stored}}, c.warningFields(found)...)
-		return c.result(index, nil, created(isNew), members...)
-	}
-}
-
-func (r *resource[T, V]) noticesOf(v *V) []string {
+func (r resource[T, V]) noticesOf(v *V) []string {
 	if r.notices == nil {
 		return nil
 	}
@@ -131,7 +125,7 @@ func (r *resource[T, V]) noticesOf(v *V) []string {
 }
 
 // read returns the id in the path of a put or of its plan, and the object in the body.
-func (r *resource[T, V]) read(c *call) (name string, sent json.RawMessage, err error) {
+func (r resource[T, V]) read(c *call) (name string, sent json.RawMessage, err error) {
 	name, err = c.ident(r.param)
 	if err != nil {
 		return "", nil, err
@@ -146,7 +140,7 @@ func (r *resource[T, V]) read(c *call) (name string, sent json.RawMessage, err e
 
 // complete decodes the object that was sent, with the protections that it omits. It also returns the
 // stored object, if there is one and the put depends on it.
-func (r *resource[T, V]) complete(c *call, name string, sent json.RawMessage) (v T, before *V, err error) {
+func (r resource[T, V]) complete(c *call, name string, sent json.RawMessage) (v T, before *V, err error) {
 	dependsOnStored := r.kept != nil || r.amends
 	if dependsOnStored || r.consequences != nil {
 		before, err = storedOrNil(c, name, r.get)
@@ -176,7 +170,7 @@ func (r *resource[T, V]) complete(c *call, name string, sent json.RawMessage) (v
 }
 
 // accept gives a decoded object its id and tenant, and makes the checks that need the request.
-func (r *resource[T, V]) accept(c *call, name string, v *T) error {
+func (r resource[T, V]) accept(c *call, name string, v *T) error {
 	id, tenantID := r.owner(v)
 	if err := c.ownTenant(r.noun+".tenant_id", *tenantID); err != nil {
 		return err
@@ -196,11 +190,9 @@ func (r *resource[T, V]) accept(c *call, name string, v *T) error {
 	return tenancy.CheckManagedBy(r.noun+".managed_by", r.plan.set(v))
 }
 
-func remove[T, V any](of func(*call) resource[T, V]) func(*call) error {
-	return func(c *call) error {
-		r := of(c)
-		return c.deleteOne(r.param, r.delete)
-	}
+// serveDelete deletes the object that the path names.
+func (r resource[T, V]) serveDelete(c *call) error {
+	return c.deleteOne(r.param, r.delete)
 }
 
 // getOne responds with one of the tenant's objects, selected by the id in the path.
@@ -283,12 +275,4 @@ func (c *call) wrapped(noun string) (json.RawMessage, error) {
 		}
 	}
 	return raw, nil
-}
-
-// warnings returns the member that holds warnings, if there are any.
-func warnings(texts []string) []member {
-	if len(texts) == 0 {
-		return nil
-	}
-	return []member{{"warnings", texts}}
 }

@@ -151,7 +151,7 @@ const longestRetryWait = time.Minute
 // responsesStatus adapts an error of POST /v1/responses to its clients, and returns the status.
 // They decide by the status whether to repeat a call: Codex repeats 403, and all repeat 409 and 5xx.
 func (c *call) responsesStatus(b *errorBody, f *fault.Error, status int) int {
-	if c.route == nil || c.route.Template != responsesPath {
+	if c.served.Template != responsesPath {
 		return status
 	}
 	if b.Details["reason"] == fault.ContextLengthExceeded {

@@ -80,7 +80,7 @@ func (c *call) redactionWarnings(policyID string) []string {
 
 // warningFields returns a response's warnings and, for programs, the rulesets that redactionWarnings has found.
 func (c *call) warningFields(texts []string) []member {
-	fields := warnings(texts)
+	fields := []member{warnings(texts)}
 	if len(c.nonRedacting) > 0 {
 		fields = append(fields, member{"non_redacting_rulesets", c.nonRedacting})
 	}

@@ -69,7 +69,7 @@ func (w *runWait) wait(d time.Duration) (err error) {
 	}
 	defer place.end()
 	defer context.AfterFunc(w.c.ctx(), place.cancel)()
-	if outer, ok := w.c.ctx().Value(outerCallKey{}).(*call); ok { // an adapter needs the run's id after its client has left
+	if outer := w.c.outer(); outer != nil { // an adapter needs the run's id after its client has left
 		defer context.AfterFunc(outer.ctx(), place.cancel)()
 	}
 
@@ -99,13 +99,13 @@ func (w *runWait) endedBeforeDrain() bool {
 
 // follow waits for w.run. It returns false if that was replaced by a run that has to be followed.
 func (w *runWait) follow(ctx context.Context) (done bool, err error) {
-	o, runID := &w.c.s.o, w.run.ID
-	stopped, release := o.Events.WatchStops(w.c.auth.TenantID, runID)
+	runID := w.run.ID
+	stopped, release := w.c.s.o.Events.WatchStops(w.c.auth.TenantID, runID)
 	defer release()
 	recheck := time.NewTicker(waitRecheck)
 	defer recheck.Stop()
 	for !done && w.run.ID == runID {
-		if err := o.Behind(); err != nil {
+		if err := w.c.s.o.Behind(); err != nil {
 			return false, err
 		}
 		select {

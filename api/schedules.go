@@ -13,7 +13,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
+// schedules describes how a tenant's schedules are read and written.
+func (c *call) schedules() resource[schedule.Schedule, schedule.Schedule] {
 	s := c.s.o.Schedules
 	return resource[schedule.Schedule, schedule.Schedule]{
 		noun: "schedule", plural: "schedules", param: "schedule_id",
@@ -127,7 +128,7 @@ func (c *call) changeSchedule(change func(context.Context, tenancy.Actor, string
 
 	members := []member{{"schedule", c.withHookURL(v)}}
 	if v.Status == schedule.Active {
-		members = append(members, warnings(c.s.o.Schedules.OwnerWarnings(c.ctx(), v.TenantID, v.ID))...)
+		members = append(members, warnings(c.s.o.Schedules.OwnerWarnings(c.ctx(), v.TenantID, v.ID)))
 	}
 	return c.result(index, nil, http.StatusOK, members...)
 }

@@ -313,7 +313,7 @@ func (o *Options) validate() error {
 
 // Handler serves the public listener.
 func (s *Server) Handler() http.Handler {
-	return browserPages(s.o.AllowedOrigins, s.handler(s.public))
+	return s.browserPages(s.handler(s.public))
 }
 
 // AdminHandler serves the admin listener: the routes for administrators, and those that need no credential.

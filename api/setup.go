@@ -42,7 +42,7 @@ func (c *call) createSetup() error {
 
 // sendSetup handles a new machine's request for its files.
 func (c *call) sendSetup() error {
-	source := c.source().IP
+	source := c.sourceIP()
 	if err := c.s.joins.Allow(source); err != nil {
 		return err
 	}

@@ -137,7 +137,7 @@ func (c *call) listStatements() error {
 		return c.replyRaw(http.StatusOK, "text/csv; charset=utf-8", receipt.CSV(standings))
 	}
 	members := []member{{"month", month}, {"statements", views}}
-	members = append(members, warnings(c.s.o.Offered.ReceiptWarnings(c.params.ByName("peering_id")))...)
+	members = append(members, warnings(c.s.o.Offered.ReceiptWarnings(c.params.ByName("peering_id"))))
 	if withManifest && len(found) > 0 && c.params.ByName("peering_id") != "" {
 		manifest, err := c.manifestOf(found, standings)
 		if err != nil {

@@ -118,8 +118,11 @@ type sink interface {
 
 // eventStream sends one cursor's events to one client.
 type eventStream struct {
-	s      *Server
-	cursor *event.Cursor
+	log *zap.Logger
+	// behind returns an error while this node doesn't learn what happens in its cluster.
+	behind  func() error
+	streams *streams
+	cursor  *event.Cursor
 	// allowed checks the reader's rights again: a key may have been revoked, a tenant disabled, a peering suspended.
 	allowed func(context.Context) error
 	first   []byte // what the stream begins with
@@ -134,7 +137,7 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			quiet = false
-			st.s.log.Error("event stream panicked", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
+			st.log.Error("event stream panicked", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
 		}
 		if !quiet {
 			st.cursor.Close()
@@ -152,7 +155,7 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 		}
 		var err error
 		switch {
-		case st.s.o.Behind() != nil: // the client gets what this node has, and must wait elsewhere
+		case st.behind() != nil: // the client gets what this node has, and must wait elsewhere
 			if b, err = st.cursor.Poll(ctx); len(b.Frames) == 0 && !b.Final {
 				return false
 			}
@@ -161,7 +164,7 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 		default:
 			b, err = st.cursor.Next(ctx)
 		}
-		if err != nil && st.s.streams.draining() {
+		if err != nil && st.streams.draining() {
 			st.flush(ctx, out)
 		}
 		if quiet || err != nil {
@@ -211,6 +214,11 @@ type handlerSink struct {
 	w  http.ResponseWriter
 	rc *http.ResponseController
 	ok bool
+}
+
+// newSink returns a writer that sends each part of a long response at once.
+func (c *call) newSink() *handlerSink {
+	return &handlerSink{w: c.w, rc: http.NewResponseController(c.w)}
 }
 
 func (s *handlerSink) write(frames []byte) error { return writeNow(s.w, s.rc, frames) }

@@ -67,7 +67,7 @@ type memberAgent struct {
 }
 
 func (c *call) memberAgents() (list []memberAgent, err error) {
-	callable, err := c.callableAgents(c.ctx())
+	callable, err := callableAgents(c.ctx(), c.s.o.Catalog, c.s.o.Placement, c.auth)
 	for _, a := range callable {
 		list = append(list, memberAgent{
 			ID: a.ID, TenantID: c.auth.TenantID, Name: a.Name, Description: a.Description, Version: a.version,

@@ -108,7 +108,7 @@ func (c *call) updateTenant() error {
 	}
 
 	c.edition(t.UpdatedAt)
-	return c.result(index, nil, http.StatusOK, append([]member{{"tenant", t}}, warnings(found)...)...)
+	return c.result(index, nil, http.StatusOK, member{"tenant", t}, warnings(found))
 }
 
 // completeTokenBudget gives the token budget of a tenant's update the stored limits that it omits.
@@ -153,7 +153,7 @@ func setTenantStatus(status tenancy.TenantStatus) func(*call) error {
 		members := []member{{"tenant", t}}
 		if err == nil && status == tenancy.Active {
 			found := c.s.o.Schedules.DisabledWarnings(c.ctx(), storage.Read{MinIndex: index}, tenantID)
-			members = append(members, warnings(found)...)
+			members = append(members, warnings(found))
 		}
 		return c.result(index, err, c.replayed(replayed), members...)
 	}
@@ -224,8 +224,7 @@ func (c *call) deleteTenant() error {
 	}
 
 	d, index, err := begin(c.ctx(), c.actor(), tenantID)
-	members := append([]member{{"tenant_deletion", d}}, warnings(c.copyRemainsWarnings())...)
-	return c.result(index, err, http.StatusAccepted, members...)
+	return c.result(index, err, http.StatusAccepted, member{"tenant_deletion", d}, warnings(c.copyRemainsWarnings()))
 }
 
 func (c *call) listTenantDeletions() error {

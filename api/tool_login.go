@@ -66,6 +66,5 @@ func (c *call) completeToolLogin() error {
 		}
 	}
 
-	members := append([]member{{"tool", redacted(t)}}, warnings(notes)...)
-	return c.result(index, err, http.StatusOK, members...)
+	return c.result(index, err, http.StatusOK, member{"tool", redacted(t)}, warnings(notes))
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func tools(c *call) resource[agent.Tool, agent.Tool] {
+// tools describes how a tenant's tools are read and written.
+func (c *call) tools() resource[agent.Tool, agent.Tool] {
 	var login []member
 	var loginWarnings []string
 	return resource[agent.Tool, agent.Tool]{
@@ -113,7 +114,7 @@ func (c *call) refreshTool() error {
 	}
 	changes := map[string][]string{"added": done.Added, "removed": done.Removed, "changed": done.Changed}
 	members := []member{{"tool", redacted(&done.Tool)}, {"changes", changes}}
-	members = append(members, warnings(rule.ToolWarnings(&done.Tool))...)
+	members = append(members, warnings(rule.ToolWarnings(&done.Tool)))
 	return c.result(index, nil, http.StatusOK, members...)
 }
 

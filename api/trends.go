@@ -62,7 +62,7 @@ func (buyerNames) OfPrincipal(principalID string, known map[string]string) strin
 	if at := strings.LastIndexByte(principalID, '@'); at >= 0 && registry.IsLocalDomain(principalID) {
 		return run.LocalBuyer(strings.TrimSuffix(principalID[at+1:], registry.LocalDomain("")))
 	}
-	return partnerOf(principalID, known)
+	return registry.OrganizationOf(principalID, known)
 }
 
 // OfSale implements trend.Buyers. A sale to our own organisation may also be to another cell.

@@ -47,7 +47,7 @@ func (c *call) usageRows(r storage.Reader, tenantID string, from, to time.Time, 
 	own := c.s.o.About.Organization
 	for _, row := range rows {
 		row.Group[byOrganization], row.Group[byExecutor] = own, own
-		if partner := partnerOf(row.Group["principal"], partners); partner != "" {
+		if partner := registry.OrganizationOf(row.Group["principal"], partners); partner != "" {
 			row.Group[byOrganization] = partner
 		}
 		if seller, ok := strings.CutPrefix(row.Group["model"], "peer/"); ok && row.Group["operation"] == quota.BoughtRun {
@@ -55,20 +55,6 @@ func (c *call) usageRows(r storage.Reader, tenantID string, from, to time.Time, 
 		}
 	}
 	return regroup(rows, groupBy), nil
-}
-
-// partnerOf returns the organisation that a principal belongs to, or "" for one of this cluster.
-// partners has their names by trust domain.
-func partnerOf(principal string, partners map[string]string) string {
-	at := strings.LastIndexByte(principal, '@')
-	if at < 0 {
-		return ""
-	}
-	domain := principal[at+1:]
-	if name, ok := strings.CutSuffix(domain, ".agentos.internal"); ok && partners[domain] == "" { // its peering is gone
-		return name
-	}
-	return partners[domain]
 }
 
 // regroup sums up the rows that agree in the given groups, and sorts them by those.

@@ -50,6 +50,13 @@ type Route struct {
 	anonymous func(*call) error
 }
 
+func (r *Route) served() servedRoute {
+	return servedRoute{
+		Method: r.Method, Template: r.Template, Scope: r.Scope, MaxBody: r.MaxBody,
+		Admin: r.Admin, OpenAI: r.OpenAI, TakesRuns: r.takes,
+	}
+}
+
 // router finds routes. The API's paths may end in ":verb" after a parameter, which httprouter can't represent in one tree. So
 // there is one tree for plain paths and one for each verb, and the verb is cut off before the lookup.
 type router struct {

@@ -90,7 +90,7 @@ func (c *call) checkWaiting() error {
 
 // initCluster handles a request to create the cluster.
 func (c *call) initCluster() error {
-	source := c.source().IP
+	source := c.sourceIP()
 	if err := c.s.joins.Allow(source); err != nil {
 		return err
 	}

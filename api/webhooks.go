@@ -9,7 +9,8 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-func webhooks(c *call) resource[webhook.Webhook, webhook.Webhook] {
+// webhooks describes how a tenant's webhooks are read and written.
+func (c *call) webhooks() resource[webhook.Webhook, webhook.Webhook] {
 	s := c.s.o.Webhooks
 	return resource[webhook.Webhook, webhook.Webhook]{
 		noun: "webhook", plural: "webhooks", param: "webhook_id", get: s.Get, list: s.List, put: s.Put, delete: s.Delete,

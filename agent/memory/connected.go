@@ -160,6 +160,21 @@ func (s *Store) Close() {
 	}
 }
 
+// Models returns the connected models that embed the memory of tenants, by tenant. The result only
+// informs, so Models waits briefly for the lists of models, and omits what it can't find.
+func (s *Store) Models(ctx context.Context, tenantIDs []string) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
+	models := make(map[string]string)
+	for _, tenantID := range tenantIDs {
+		if name, _ := s.Model(ctx, tenantID); name != "" {
+			models[tenantID] = name
+		}
+	}
+	return models
+}
+
 // Model returns the connected model that embeds a tenant's memory, or "" if there is none.
 func (s *Store) Model(ctx context.Context, tenantID string) (string, error) {
 	if s.connected == nil {

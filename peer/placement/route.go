@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -119,6 +120,18 @@ func (t *Target) weight() int {
 
 // qualified reports whether the target names both a node and its organisation.
 func (t *Target) qualified() bool { return t.StackID != "" && t.Organization != "" }
+
+// NormalizeSelector splits a stack_id of the form ORG/NODE, and rejects an unknown model tier.
+func NormalizeSelector(s *run.Selector) error {
+	if err := SplitName("target_selector.stack_id", &s.Organization, &s.StackID); err != nil {
+		return err
+	}
+	switch s.PreferredModelTier {
+	case "", "fast", "balanced", "premium":
+		return nil
+	}
+	return fault.Invalid("target_selector.preferred_model_tier", "preferred_model_tier must be fast, balanced or premium.")
+}
 
 // SplitName moves ORG from a stackID of the form ORG/NODE to organization. Errors name field.
 func SplitName(field string, organization, stackID *string) error {

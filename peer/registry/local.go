@@ -177,3 +177,17 @@ func isLocalRecord(raw []byte) bool { return bytes.Contains(raw, []byte(`"local"
 // AllLocalPeerings returns the local peerings of all tenants. With an error, it returns those that it
 // has read before.
 func AllLocalPeerings(r storage.Reader) ([]Peering, error) { return searchRecords(r, true, "local") }
+
+// OrganizationOf returns the organisation that a principal belongs to, or "" for one of this cluster.
+// partners has the names of the organisations by trust domain.
+func OrganizationOf(principal string, partners map[string]string) string {
+	at := strings.LastIndexByte(principal, '@')
+	if at < 0 {
+		return ""
+	}
+	domain := principal[at+1:]
+	if name, ok := strings.CutSuffix(domain, ".agentos.internal"); ok && partners[domain] == "" { // its peering is gone
+		return name
+	}
+	return partners[domain]
+}

@@ -321,3 +321,26 @@ func (h *check) toolFails(ctx context.Context, a *agent.Agent, recent *query.Fai
 	}
 	return counts(recent.Outside)
 }
+
+// MarkStored is Mark for sales that have only the peering's id and the offer. It reads their grants
+// from the store, and returns the sales that have a grant.
+func (j *Judge) MarkStored(ctx context.Context, depth Depth, sales []Sale) (granted []Sale) {
+	if len(sales) == 0 {
+		return nil
+	}
+
+	_ = j.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { // or the health stays unknown
+		var p registry.Peering
+		for _, s := range sales {
+			if p.ID != s.PeeringID {
+				p, _ = registry.GetPeering(r, s.PeeringID)
+			}
+			if grant, ok := p.Export(s.Offer.TenantID); ok {
+				granted = append(granted, NewSale(&p, grant, s.Offer))
+			}
+		}
+		return nil
+	})
+	j.Mark(ctx, depth, granted)
+	return granted
+}
