@@ -30,12 +30,12 @@ func (c *call) wantsWhole() bool { return strings.Contains(c.served.Template, wh
 
 // publicCard responds with the card of a public agent that the query names.
 func (c *call) publicCard() error {
-	return c.card(c.query.Get("tenant_id"), c.query.Get("agent_id"), isPublic)
+	return c.replyCard(c.query.Get("tenant_id"), c.query.Get("agent_id"), isPublic)
 }
 
 // publicCardByPath responds with the card of a public agent that the path names with its tenant.
 func (c *call) publicCardByPath() error {
-	return c.card(c.params.ByName("agent_id"), c.params.ByName(qualifiedAgent), isPublic)
+	return c.replyCard(c.params.ByName("agent_id"), c.params.ByName(qualifiedAgent), isPublic)
 }
 
 // agentCard responds with the card of an agent that the caller's tenant offers.
@@ -44,7 +44,7 @@ func (c *call) agentCard() error {
 	if err != nil {
 		return err
 	}
-	return c.card(c.auth.TenantID, agentID, isOffered)
+	return c.replyCard(c.auth.TenantID, agentID, isOffered)
 }
 
 // anonymousCard is agentCard for a caller without a credential, whose tenant is unknown. It responds
@@ -73,11 +73,11 @@ func (c *call) anonymousCard() error {
 	if len(owners) != 1 {
 		return refusal
 	}
-	return c.card(owners[0], agentID, isPublic)
+	return c.replyCard(owners[0], agentID, isPublic)
 }
 
-// card responds with the card of an agent, or as if there were none unless it is shown.
-func (c *call) card(tenantID, agentID string, shown func(*agent.Agent) bool) error {
+// replyCard responds with the card of an agent, or as if there were none unless it is shown.
+func (c *call) replyCard(tenantID, agentID string, shown func(*agent.Agent) bool) error {
 	a, index, err := c.shownAgent(tenantID, agentID, shown)
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func (c *call) agentNamed(t *tenancy.Tenant, modelRef string) (agentID string, o
 // agentProducer is producer for an agent: it finds or creates the run that answers.
 func (c *call) agentProducer(
 	caller model.Caller, agentID string, req *model.ChatRequest, chain agentmodel.Chain, streamed bool,
-) (producer, func(error), error) {
+) (chatProducer, func(error), error) {
 	if !c.auth.Has(tenancy.RunsCreate) {
 		return nil, nil, fault.New(fault.Forbidden, "The credential lacks the scope %s, which is required to call an agent.",
 			tenancy.RunsCreate).
@@ -55,7 +55,7 @@ func (c *call) agentProducer(
 	case side:
 		return c.sideCall(caller, own, req), func(error) {}, nil
 	}
-	reauthorize, err := c.againIfCurrent()
+	reauthorize, err := c.recheckIfCurrent()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -135,7 +135,7 @@ func (c *call) isReversible(ctx context.Context, own *agent.Agent, tenant *tenan
 
 // sideCall returns what answers a request for a title or the like: the model of the tenant's own
 // agent, or the default tier if own is nil.
-func (c *call) sideCall(caller model.Caller, own *agent.Agent, req *model.ChatRequest) producer {
+func (c *call) sideCall(caller model.Caller, own *agent.Agent, req *model.ChatRequest) chatProducer {
 	modelRef, instructions := model.DefaultModelRef, ""
 	if own != nil {
 		modelRef, instructions, caller.AgentID, caller.PolicyID = own.ModelRef, own.Instructions, own.ID, own.PolicyID
@@ -208,7 +208,7 @@ func positionOf(infos []model.Info, modelID string) string {
 
 // modelsAndAgents is models, followed by the agents that the caller may use as models.
 func (c *call) modelsAndAgents(read storage.Read) ([]model.Info, error) {
-	infos, err := c.models(read)
+	infos, err := c.tenantModels(read)
 	if err != nil || !c.auth.Has(tenancy.RunsCreate) {
 		return infos, err
 	}

@@ -42,12 +42,12 @@ func (c *call) listAnthropicModels() error {
 		return err
 	}
 	type entry struct {
-		listed
+		openAIModel
 		anthropicModel
 	}
 	data := make([]entry, len(page))
 	for i := range page {
-		data[i] = entry{listedOf(&page[i]), anthropicModelOf(&page[i])}
+		data[i] = entry{openAIModelOf(&page[i]), anthropicModelOf(&page[i])}
 	}
 	var first, last *string
 	if len(page) > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func (c *call) backends() error {
+func (c *call) listBackends() error {
 	_, _, limit, err := c.page()
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func (c *call) testBackend() error {
 	}
 
 	tested := body.Model
-	gateway, exchanges := c.s.o.Models.(exchanger)
+	gateway, exchanges := c.s.o.Models.(modelReplacer)
 	automatic := exchanges && body.Model == ""
 	if automatic {
 		tested = gateway.Successor(c.ctx(), name)
@@ -187,8 +187,8 @@ func (c *call) testBackend() error {
 	return c.result(0, nil, http.StatusOK, member{"backend_test", done}, warnings(found))
 }
 
-// exchanger is a gateway that exchanges retired automatic models.
-type exchanger interface {
+// modelReplacer is a gateway that exchanges retired automatic models.
+type modelReplacer interface {
 	Exchange(ctx context.Context, backend, name string, failure error) (successor string, err error)
 	Successor(ctx context.Context, backend string) string
 }

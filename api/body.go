@@ -61,12 +61,12 @@ func (c *call) scanBody() (*strictjson.Object, error) {
 		return nil, err
 	}
 	c.scanned = o
-	var e envelope
+	var e envelopeFields
 	e.auth, _ = o.Peek("auth")
 	e.correlationID, _ = o.Peek("correlation_id")
 	e.traceparent, _ = o.Peek("traceparent")
 	e.tenantID, _ = o.Peek("tenant_id")
-	return o, c.common(&e)
+	return o, c.applyEnvelope(&e)
 }
 
 // checkObject rejects a body that doesn't begin like a JSON object.
@@ -82,11 +82,11 @@ func (c *call) decode(raw []byte, v any) error {
 	if err := checkObject(raw); err != nil {
 		return err
 	}
-	var e envelope
+	var e envelopeFields
 	if err := c.inspect("", raw, v, e.take, ignorable("")); err != nil {
 		return err
 	}
-	return c.common(&e)
+	return c.applyEnvelope(&e)
 }
 
 // rawBody reads the whole body, up to the route's size limit, and reserves the memory for decoding it.
@@ -233,10 +233,10 @@ func (c *call) tooLarge(limit int64) error {
 	return fault.New(fault.PayloadTooLarge, "The request body exceeds the limit of %d bytes.", limit).With("limit", limit)
 }
 
-// envelope holds the members that any body may contain in addition to its own, as raw JSON.
-type envelope struct{ auth, correlationID, traceparent, tenantID []byte }
+// envelopeFields holds the members that any body may contain in addition to its own, as raw JSON.
+type envelopeFields struct{ auth, correlationID, traceparent, tenantID []byte }
 
-func (e *envelope) take(name, raw []byte) {
+func (e *envelopeFields) take(name, raw []byte) {
 	switch string(name) {
 	case "auth":
 		e.auth = raw
@@ -249,16 +249,16 @@ func (e *envelope) take(name, raw []byte) {
 	}
 }
 
-// text returns the string that raw contains, or "" for anything else: a malformed member is ignored, as it is only a hint.
-func text(raw []byte) (s string) {
+// textOf returns the string that raw contains, or "" for anything else: a malformed member is ignored, as it is only a hint.
+func textOf(raw []byte) (s string) {
 	if len(raw) == 0 || json.Unmarshal(raw, &s) != nil {
 		return ""
 	}
 	return s
 }
 
-// claimed is what a body says about its sender. It never grants any rights; it may only match the verified credential.
-type claimed struct {
+// claimedAuth is what a body says about its sender. It never grants any rights; it may only match the verified credential.
+type claimedAuth struct {
 	TenantID  *string `json:"tenant_id"`
 	Principal *struct {
 		ID *string `json:"principal_id"`
@@ -266,17 +266,17 @@ type claimed struct {
 	Scopes []tenancy.Scope `json:"scopes"`
 }
 
-// common handles the members that any body may contain.
-func (c *call) common(e *envelope) error {
-	if id := text(e.correlationID); !c.chosen && wellFormed(id) {
+// applyEnvelope handles the members that any body may contain.
+func (c *call) applyEnvelope(e *envelopeFields) error {
+	if id := textOf(e.correlationID); !c.chosen && wellFormed(id) {
 		c.correlationID = id
 	}
-	if trace := text(e.traceparent); trace != "" && c.r.Header.Get("traceparent") == "" {
+	if trace := textOf(e.traceparent); trace != "" && c.r.Header.Get("traceparent") == "" {
 		c.continueTrace(trace)
 	}
 
 	// A response that is sent back names the caller's tenant, also if its object belongs to another.
-	tenantID := text(e.tenantID)
+	tenantID := textOf(e.tenantID)
 	isResponse := e.correlationID != nil && c.auth != nil && tenantID == c.auth.TenantID
 	if err := c.ownTenant("tenant_id", tenantID); err != nil && !isResponse {
 		return err
@@ -284,7 +284,7 @@ func (c *call) common(e *envelope) error {
 	if e.auth == nil {
 		return nil
 	}
-	var a *claimed
+	var a *claimedAuth
 	if err := strictjson.Decode(e.auth, &a); err != nil {
 		return strictjson.Within("auth", err)
 	}
@@ -295,7 +295,7 @@ func (c *call) common(e *envelope) error {
 }
 
 // agrees rejects a body whose auth member differs from the verified credential.
-func (c *call) agrees(a *claimed) error {
+func (c *call) agrees(a *claimedAuth) error {
 	if a == nil || c.auth == nil {
 		return nil
 	}

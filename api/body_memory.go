@@ -36,13 +36,13 @@ func (p *bodyPool) share() int64 { return p.limit / 4 * 3 }
 func (p *bodyPool) mostForValues() int64 { return p.share() / 2 }
 
 // A reservation is what one request has reserved of a bodyPool.
-type reservation struct {
+type bodyReservation struct {
 	sender string
 	bytes  int64
 }
 
 // reserve adds n bytes to r, which belongs to sender unless it has bytes already.
-func (p *bodyPool) reserve(r *reservation, sender string, n int64) error {
+func (p *bodyPool) reserve(r *bodyReservation, sender string, n int64) error {
 	if p.limit == 0 || n <= 0 {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (p *bodyPool) reserve(r *reservation, sender string, n int64) error {
 }
 
 // release returns all bytes of r.
-func (p *bodyPool) release(r *reservation) {
+func (p *bodyPool) release(r *bodyReservation) {
 	if r.bytes == 0 {
 		return
 	}
@@ -195,7 +195,7 @@ func (s *Server) ReserveBody(tenantID string, n int64) (release func(), err erro
 		pool = &s.mediumBodies
 	}
 
-	held := new(reservation)
+	held := new(bodyReservation)
 	if err := pool.reserve(held, tenantID, min(n, pool.mostForValues())); err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ type call struct {
 	conn *connlimit.Conn // set while the call has pinned it
 
 	auth  *tenancy.Auth
-	peer  *peer // the calling node, on the federation listener
+	peer  *callingPeer // the calling node, on the federation listener
 	index uint64
 	stale bool
 	wrote bool // the response has been started
@@ -75,18 +75,18 @@ type call struct {
 	// scanned is the body that scanBody has read, until passThrough has used it.
 	scanned *strictjson.Object
 	// planned is set while a put is only planned.
-	planned *planned
+	planned *plannedObjects
 	// readEdition is the state of the object from which a put was completed: see amend.
 	readEdition string
 	// etags are the preconditions of the change: see tenancy.By.
 	etags   string
 	status  int
-	path    string      // without StackBPrefix, so that both paths of a route count as the same
-	key     string      // the Idempotency-Key header
-	large   reservation // of Options.BodyMemory
-	medium  reservation // of Options.MediumBodyMemory
-	reading bool        // the client has been told to send its body, if it asked
-	broken  bool        // the body can't be read any further
+	path    string          // without StackBPrefix, so that both paths of a route count as the same
+	key     string          // the Idempotency-Key header
+	large   bodyReservation // of Options.BodyMemory
+	medium  bodyReservation // of Options.MediumBodyMemory
+	reading bool            // the client has been told to send its body, if it asked
+	broken  bool            // the body can't be read any further
 	start   time.Time
 	took    time.Duration // for streams: the time until the response began
 }

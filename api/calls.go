@@ -39,7 +39,7 @@ func (c *call) resolveForwarded() error {
 	if err != nil {
 		return err
 	}
-	if err := c.owned(nil); err != nil {
+	if err := c.checkForwarded(nil); err != nil {
 		return err
 	}
 	resolved, index, err := c.s.o.Executor.Resolve(c.ctx(), c.sender(), runID, callID, outcome, c.correlationID)

@@ -43,7 +43,7 @@ func (c *call) tryAgent() error {
 	if meta.Candidate, err = c.candidate(agentID, body.Agent); err != nil {
 		return err
 	}
-	return c.create(agentID, req, meta)
+	return c.createOrDryRun(agentID, req, meta)
 }
 
 func isSet(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "null" }

@@ -10,8 +10,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// marks sets the headers that say which model answered, and what policy decided.
-func (c *call) marks(r model.RouteTaken, o model.PolicyOutcome) {
+// setRouteHeaders sets the headers that say which model answered, and what policy decided.
+func (c *call) setRouteHeaders(r model.RouteTaken, o model.PolicyOutcome) {
 	c.w.Header().Set("X-AgentOS-Route", r.Backend+"/"+r.Model)
 	c.w.Header().Set("X-AgentOS-Policy", o.Decision)
 }
@@ -55,7 +55,7 @@ func (c *call) embeddings() error {
 	if err != nil {
 		return err
 	}
-	c.marks(r.Route, r.PolicyOutcome)
+	c.setRouteHeaders(r.Route, r.PolicyOutcome)
 	return c.replyRaw(http.StatusOK, "application/json", embed.Whole(r, c.answerInfo("embd-")))
 }
 
@@ -72,20 +72,20 @@ func (c *call) embeddingModel(modelRef string) string {
 	return e.Decision.Candidates[0].ID
 }
 
-// listed is a model in OpenAI's format.
-type listed struct {
+// openAIModel is a model in OpenAI's format.
+type openAIModel struct {
 	ID      string `json:"id"`
 	Object  string `json:"object"`
 	Created int64  `json:"created"`
 	OwnedBy string `json:"owned_by"`
 }
 
-func listedOf(m *model.Info) listed {
-	return listed{ID: m.ID, Object: "model", Created: m.Created, OwnedBy: m.OwnedBy}
+func openAIModelOf(m *model.Info) openAIModel {
+	return openAIModel{ID: m.ID, Object: "model", Created: m.Created, OwnedBy: m.OwnedBy}
 }
 
-// models returns the models that the tenant may use, according to a state that is as recent as r demands.
-func (c *call) models(r storage.Read) ([]model.Info, error) {
+// tenantModels returns the models that the tenant may use, according to a state that is as recent as r demands.
+func (c *call) tenantModels(r storage.Read) ([]model.Info, error) {
 	var t *tenancy.Tenant
 	err := storage.Find(c.ctx(), c.s.o.Store, r, func(s storage.Snapshot) (err error) {
 		c.index = s.Index()
@@ -110,7 +110,7 @@ func (c *call) listModels() error {
 	}
 	list := c.modelsAndAgents
 	if c.query.Has("limit") { // a page has the same entries in both formats
-		list = c.models
+		list = c.tenantModels
 	}
 	infos, err := list(read)
 	if err != nil {
@@ -123,9 +123,9 @@ func (c *call) listModels() error {
 	if err != nil {
 		return err
 	}
-	data := make([]listed, 0, len(infos))
+	data := make([]openAIModel, 0, len(infos))
 	for _, m := range infos {
-		data = append(data, listedOf(&m))
+		data = append(data, openAIModelOf(&m))
 	}
 	infos = orEmpty(slices.DeleteFunc(infos, isAgent)) // models:invoke doesn't take them
 	return c.reply(http.StatusOK, member{"models", infos}, member{"object", "list"}, member{"data", data}, cursorOf(next))
@@ -136,23 +136,23 @@ func (c *call) getModel() error {
 	if err != nil {
 		return err
 	}
-	m, err := c.model(read)
+	m, err := c.namedModel(read)
 	if fault.Is(err, fault.NotFound) && read.Consistency == storage.Default { // another node may have just allowed it
 		read.Consistency = storage.Linearizable
-		m, err = c.model(read)
+		m, err = c.namedModel(read)
 	}
 	if err != nil {
 		return err
 	}
-	members := []member{{"model", m}, {"", listedOf(m)}}
+	members := []member{{"model", m}, {"", openAIModelOf(m)}}
 	if c.fromAnthropicClient() {
 		members = append(members, member{"", anthropicModelOf(m)})
 	}
 	return c.reply(http.StatusOK, members...)
 }
 
-// model returns the model named in the path.
-func (c *call) model(r storage.Read) (*model.Info, error) {
+// namedModel returns the model named in the path.
+func (c *call) namedModel(r storage.Read) (*model.Info, error) {
 	infos, err := c.modelsAndAgents(r)
 	if err != nil {
 		return nil, err

@@ -55,8 +55,8 @@ func (c *call) getCluster() error {
 	return c.result(0, nil, http.StatusOK, member{"cluster", d})
 }
 
-// cluster responds with the state of the cluster after a change.
-func (c *call) cluster(replayed bool, index uint64, err error) error {
+// replyCluster responds with the state of the cluster after a change.
+func (c *call) replyCluster(replayed bool, index uint64, err error) error {
 	if err != nil {
 		return err
 	}
@@ -96,13 +96,13 @@ func (c *call) transferLeader() error {
 			return err
 		}
 	}
-	return c.cluster(c.s.o.Cluster.Transfer(c.ctx(), c.actor(), in.StackID))
+	return c.replyCluster(c.s.o.Cluster.Transfer(c.ctx(), c.actor(), in.StackID))
 }
 
 // rotateGossip replaces the key of the members' gossip.
 func (c *call) rotateGossip() error {
 	replayed, err := c.s.o.Cluster.RotateGossip(c.ctx(), c.actor())
-	return c.cluster(replayed, 0, err)
+	return c.replyCluster(replayed, 0, err)
 }
 
 // rotateCA replaces the organisation's CA. Members and peers follow in the background.
@@ -113,22 +113,22 @@ func (c *call) rotateCA() error {
 	if err := c.optionalBody(&in); err != nil {
 		return err
 	}
-	return c.cluster(c.s.o.Cluster.RotateCA(c.ctx(), c.actor(), in.Force))
+	return c.replyCluster(c.s.o.Cluster.RotateCA(c.ctx(), c.actor(), in.Force))
 }
 
 // retireCA ends the trust in the former CA, whether all have followed or not.
 func (c *call) retireCA() error {
-	return c.cluster(c.s.o.Cluster.RetireCA(c.ctx(), c.actor()))
+	return c.replyCluster(c.s.o.Cluster.RetireCA(c.ctx(), c.actor()))
 }
 
 // finalizeUpgrade raises the store's version, which ends the way back to the members' earlier release.
 func (c *call) finalizeUpgrade() error {
-	return c.cluster(c.s.o.Cluster.Finalize(c.ctx(), c.actor()))
+	return c.replyCluster(c.s.o.Cluster.Finalize(c.ctx(), c.actor()))
 }
 
-// backup streams a copy of the store. A truncated response has fewer bytes than its Content-Length says. Only one copy can be in
+// streamBackup streams a copy of the store. A truncated response has fewer bytes than its Content-Length says. Only one copy can be in
 // progress at a time, including those for lagging members, so a client that stops reading is disconnected.
-func (c *call) backup() error {
+func (c *call) streamBackup() error {
 	var request backup.Request
 	if allowed, err := c.flag("allow_incomplete"); err != nil {
 		return err

@@ -6,15 +6,15 @@ import (
 	"github.com/nexixai/agentos/model"
 )
 
-// producer produces the result of a chat request. If sink isn't nil, it gets the fragments of the
+// chatProducer produces the result of a chat request. If sink isn't nil, it gets the fragments of the
 // answer as they arrive; keep-alives may then be written concurrently.
-type producer func(sink func(model.Delta) error) (*model.ChatResult, error)
+type chatProducer func(sink func(model.Delta) error) (*model.ChatResult, error)
 
-// producer returns what answers a chat request, for every model API, and may set headers of the
+// producerFor returns what answers a chat request, for every model API, and may set headers of the
 // response. The caller has to call complete, and then written with the outcome of the response.
-func (c *call) producer(
+func (c *call) producerFor(
 	caller model.Caller, req *model.ChatRequest, chain agentmodel.Chain, streamed bool,
-) (complete producer, written func(error), err error) {
+) (complete chatProducer, written func(error), err error) {
 	distrustStates(req)
 	if agentID, ok := c.agentNamed(caller.Tenant, req.ModelRef); ok {
 		return c.agentProducer(caller, agentID, req, chain, streamed)
@@ -22,7 +22,7 @@ func (c *call) producer(
 	return c.modelProducer(caller, req), func(error) {}, nil
 }
 
-func (c *call) modelProducer(caller model.Caller, req *model.ChatRequest) producer {
+func (c *call) modelProducer(caller model.Caller, req *model.ChatRequest) chatProducer {
 	return func(sink func(model.Delta) error) (*model.ChatResult, error) {
 		r, err := c.s.o.Models.Chat(c.ctx(), caller, req, sink)
 		if fault.Is(err, fault.NotFound) {

@@ -45,7 +45,7 @@ func (c *call) checkCustomer() error {
 
 // admitLocal is admitPeer for a call between two tenants of this cluster.
 func (c *call) admitLocal(by *local.Caller) (err error) {
-	p := &peer{id: by.ID, claims: by.Claims, local: by}
+	p := &callingPeer{id: by.ID, claims: by.Claims, local: by}
 	if p.peering, err = by.Peering(); err != nil {
 		return err
 	}

@@ -38,18 +38,18 @@ type errorBody struct {
 	Message   string         `json:"message"`
 	Retryable bool           `json:"retryable"`
 	Details   map[string]any `json:"details"`
-	// openAI adds the fields for OpenAI's clients; it is nil on all other routes.
-	*openAI
+	// openAIErrorFields adds the fields for OpenAI's clients; it is nil on all other routes.
+	*openAIErrorFields
 }
 
-// openAI contains the fields that OpenAI's clients read from an error in addition to its code and message.
-type openAI struct {
+// openAIErrorFields contains the fields that OpenAI's clients read from an error in addition to its code and message.
+type openAIErrorFields struct {
 	Type  string `json:"type"`
 	Param any    `json:"param"` // null when no field is at fault
 }
 
-// problem is the same error in the format of RFC 9457.
-type problem struct {
+// problemDetails is the same error in the format of RFC 9457.
+type problemDetails struct {
 	Type          string         `json:"type"`
 	Title         string         `json:"title"`
 	Status        int            `json:"status"`
@@ -72,7 +72,7 @@ func errorValue(err error, dialect bool) (errorBody, *fault.Error) {
 		b.Details = map[string]any{}
 	}
 	if dialect {
-		b.openAI = &openAI{Type: openAIType(b.Code), Param: b.Details["param"]}
+		b.openAIErrorFields = &openAIErrorFields{Type: openAIType(b.Code), Param: b.Details["param"]}
 		if b.Param == nil {
 			b.Param = b.Details["field"]
 		}
@@ -138,7 +138,7 @@ func (c *call) writeError(err error) int {
 	}
 	if b.Code == fault.QuotaExceeded && b.Details["run_error"] != nil { // or SDKs wait for Retry-After
 		h.Set("X-Should-Retry", "false")
-		if b.openAI != nil {
+		if b.openAIErrorFields != nil {
 			b.Type = "insufficient_quota" // by which frameworks tell it from a rate limit
 		}
 	}
@@ -154,7 +154,7 @@ func (c *call) writeError(err error) int {
 	var out []byte
 	if acceptsProblem(c.r.Header.Values("Accept")) {
 		h.Set("Content-Type", "application/problem+json")
-		out, _ = json.Marshal(problem{
+		out, _ = json.Marshal(problemDetails{
 			Type: "about:blank", Title: string(b.Code), Status: status, Detail: b.Message, Code: b.Code,
 			Retryable: b.Retryable, Details: b.Details, TenantID: tenantID, CorrelationID: c.correlationID,
 		})

@@ -99,7 +99,7 @@ func (c *call) stream(cursor *event.Cursor) error {
 		out.close()
 		return nil
 	}
-	allowed, err := c.again()
+	allowed, err := c.recheck()
 	if err != nil {
 		cursor.Close()
 		return err
@@ -140,13 +140,13 @@ func (c *call) stream(cursor *event.Cursor) error {
 }
 
 // takeOver hijacks the connection and continues the stream on it in a new goroutine. It reports whether that worked.
-func (c *call) takeOver(hj http.Hijacker, st *eventStream, place *slot) bool {
+func (c *call) takeOver(hj http.Hijacker, st *eventStream, place *streamSlot) bool {
 	conn, pipe, err := hj.Hijack()
 	if err != nil {
 		return false
 	}
 	c.hijacked = true
-	if kept, ok := conn.(*keptAlive); ok { // its second quiet stream
+	if kept, ok := conn.(*returnedConn); ok { // its second quiet stream
 		conn = kept.Conn
 	}
 	sink := &connSink{conn: conn}

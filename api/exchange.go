@@ -94,7 +94,7 @@ func (c *call) serveExchange(x Exchange, info AnswerInfo, save saveResult) (err 
 	}
 	c.defaultRequestID(&req.RequestID)
 	c.passThrough(req)
-	complete, written, err := c.producer(caller, req, chainOf(x, info), x.Streams())
+	complete, written, err := c.producerFor(caller, req, chainOf(x, info), x.Streams())
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (c *call) serveExchange(x Exchange, info AnswerInfo, save saveResult) (err 
 	if err != nil {
 		return err
 	}
-	c.marks(r.Route, r.PolicyOutcome)
+	c.setRouteHeaders(r.Route, r.PolicyOutcome)
 	c.ignoreParameters(r.Route.Ignored)
 	return c.replyRaw(http.StatusOK, "application/json", x.Whole(r, info))
 }

@@ -113,8 +113,8 @@ func (s *Server) nameInstance(header http.Header) {
 	}
 }
 
-// peer is a calling node of another organisation, authenticated by the certificate of its connection.
-type peer struct {
+// callingPeer is a calling node of another organisation, authenticated by the certificate of its connection.
+type callingPeer struct {
 	id      trust.ID
 	peering registry.Peering
 	// tenantID is the tenant at the peer for which it calls; "" if that isn't known.
@@ -143,7 +143,7 @@ func (c *call) admitPeer() error {
 	if err != nil || time.Now().After(leaf.NotAfter) { // it has expired since the connection was opened
 		return fault.New(fault.Unauthorized, "The TLS client certificate is invalid or has expired.").Because(err)
 	}
-	p := &peer{id: who}
+	p := &callingPeer{id: who}
 	if p.peering, err = c.s.o.Federation.Active(c.ctx(), who.TrustDomain); err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (c *call) admitPeer() error {
 
 // admitInstance refuses a second process with the identity of a peer's node, and tells polling nodes of
 // the duplicates that this node has seen.
-func (c *call) admitInstance(p *peer) error {
+func (c *call) admitInstance(p *callingPeer) error {
 	instances := c.s.o.Federation.Instances
 	if instances == nil {
 		return nil
@@ -182,7 +182,7 @@ func (c *call) admitInstance(p *peer) error {
 }
 
 // actForTenant verifies the forward token. The caller gets only those rights that its own side claims and this side grants.
-func (c *call) actForTenant(p *peer) error {
+func (c *call) actForTenant(p *callingPeer) error {
 	if len(c.r.Header.Values("X-API-Key")) > 0 {
 		return fault.Invalid("X-API-Key",
 			"This endpoint is for peers and does not accept API keys; remove the X-API-Key header, or use the node's API address.")
@@ -221,7 +221,7 @@ func (c *call) actForTenant(p *peer) error {
 // callerTenant returns the tenant at the peer for which it calls. If its token doesn't name the tenant, it
 // is found in what the call is about: a run that was forwarded before, or the runs that the peer executes for the token's tenant.
 // It is "" if there is nothing to find it in, as for a run that is only just arriving.
-func (c *call) callerTenant(p *peer) (string, error) {
+func (c *call) callerTenant(p *callingPeer) (string, error) {
 	ours := p.claims.TenantID
 	if p.claims.CallerTenantID != "" {
 		return p.claims.CallerTenantID, nil
@@ -256,7 +256,7 @@ func bringsData(r *Route) bool {
 }
 
 // authOf returns the current rights of a forwarded principal.
-func (s *Server) authOf(ctx context.Context, p *peer, route *Route) (*tenancy.Auth, error) {
+func (s *Server) authOf(ctx context.Context, p *callingPeer, route *Route) (*tenancy.Auth, error) {
 	// A caller without a grant for the tenant must not learn whether the tenant exists.
 	refused := fault.New(fault.Forbidden,
 		"There is no grant for your organisation in the target tenant; ask the executor's administrator to create a grant.")
@@ -291,19 +291,19 @@ func (s *Server) authOf(ctx context.Context, p *peer, route *Route) (*tenancy.Au
 	}, nil
 }
 
-// againIfCurrent is again for a call that has nothing to deliver until the cluster has done something. It
+// recheckIfCurrent is again for a call that has nothing to deliver until the cluster has done something. It
 // also fails while this node is behind.
-func (c *call) againIfCurrent() (func(context.Context) error, error) {
-	allowed, err := c.again()
+func (c *call) recheckIfCurrent() (func(context.Context) error, error) {
+	allowed, err := c.recheck()
 	behind := c.s.o.Behind
 	return func(ctx context.Context) error { return cmp.Or(allowed(ctx), behind()) }, cmp.Or(err, behind())
 }
 
-// again returns a function that checks the caller's rights again while a stream is open.
-func (c *call) again() (func(context.Context) error, error) { return c.againWith(c.served.Scope) }
+// recheck returns a function that checks the caller's rights again while a stream is open.
+func (c *call) recheck() (func(context.Context) error, error) { return c.recheckScope(c.served.Scope) }
 
-// againWith is like again, for another scope than the route's.
-func (c *call) againWith(scope tenancy.Scope) (func(context.Context) error, error) {
+// recheckScope is like again, for another scope than the route's.
+func (c *call) recheckScope(scope tenancy.Scope) (func(context.Context) error, error) {
 	s, auth, source, route := c.s, c.auth, c.source(), c.route
 	if p := c.peer; p != nil {
 		opened := *p

@@ -20,7 +20,7 @@ func (c *call) fetchCalls() error {
 	if err := c.object("fetch", &f); err != nil {
 		return err
 	}
-	allowed, err := c.againIfCurrent()
+	allowed, err := c.recheckIfCurrent()
 	if err != nil {
 		return err
 	}

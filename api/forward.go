@@ -20,7 +20,7 @@ import (
 type forwardBody struct {
 	Forward *struct {
 		forward.Request
-		Auth *claimed `json:"auth"`
+		Auth *claimedAuth `json:"auth"`
 	} `json:"forward"`
 }
 
@@ -191,8 +191,8 @@ func (c *call) streamAccepted(runID string, after, index uint64) bool {
 	return true
 }
 
-// owned checks that the calling peer forwarded the run. at is the last event that the peer has, if it says so.
-func (c *call) owned(at *forward.Position) error {
+// checkForwarded checks that the calling peer forwarded the run. at is the last event that the peer has, if it says so.
+func (c *call) checkForwarded(at *forward.Position) error {
 	runID, read, err := c.readOne("run_id")
 	if err != nil {
 		return err
@@ -202,7 +202,7 @@ func (c *call) owned(at *forward.Position) error {
 
 // forwardedRun responds with a run to the peer that forwarded it.
 func (c *call) forwardedRun() error {
-	if err := c.owned(nil); err != nil {
+	if err := c.checkForwarded(nil); err != nil {
 		return err
 	}
 	return c.getRun()
@@ -214,7 +214,7 @@ func (c *call) forwardedEvents() error {
 	if err != nil {
 		return err
 	}
-	if err := c.owned(&forward.Position{Sequence: after, EventID: c.query.Get("after_event_id")}); err != nil {
+	if err := c.checkForwarded(&forward.Position{Sequence: after, EventID: c.query.Get("after_event_id")}); err != nil {
 		return err
 	}
 	return c.runEvents()

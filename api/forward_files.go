@@ -41,7 +41,7 @@ func (c *call) receivePiece() error {
 
 // sendResult sends a file of a run's output to the peer that has forwarded the run.
 func (c *call) sendResult() error {
-	if err := c.owned(nil); err != nil {
+	if err := c.checkForwarded(nil); err != nil {
 		return err
 	}
 	runID, read, err := c.readOne("run_id")

@@ -82,7 +82,7 @@ func (c *call) readGrant() (sent sentGrant, err error) {
 		return sent, err
 	}
 
-	c.planned = new(planned)
+	c.planned = new(plannedObjects)
 	sent.body, err = c.wrapped("grant")
 	return sent, err
 }

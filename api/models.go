@@ -51,7 +51,7 @@ func (c *call) checkPolicy() error {
 	return c.reply(http.StatusOK, member{"policy_result", struct {
 		RequestID string `json:"request_id"`
 		model.PolicyOutcome
-	}{requestID(body.Check.RequestID), whole(outcome)}})
+	}{requestID(body.Check.RequestID), withEmptyLists(outcome)}})
 }
 
 func requestID(given string) string {
@@ -61,8 +61,8 @@ func requestID(given string) string {
 	return id.New(id.Request)
 }
 
-// whole replaces nil lists in an outcome with empty ones, so that they are never encoded as null.
-func whole(o model.PolicyOutcome) model.PolicyOutcome {
+// withEmptyLists replaces nil lists in an outcome with empty ones, so that they are never encoded as null.
+func withEmptyLists(o model.PolicyOutcome) model.PolicyOutcome {
 	if o.Reasons == nil {
 		o.Reasons = []string{}
 	}
@@ -72,8 +72,8 @@ func whole(o model.PolicyOutcome) model.PolicyOutcome {
 	return o
 }
 
-// invocation is the canonical envelope of a model call.
-type invocation struct {
+// invocationRequest is the canonical envelope of a model call.
+type invocationRequest struct {
 	Request *struct {
 		RequestID    string             `json:"request_id"`
 		Operation    string             `json:"operation"`
@@ -100,7 +100,7 @@ type embedInput struct {
 }
 
 // chatRequest turns the envelope into a chat request.
-func (c *call) chatRequest(v *invocation) (*model.ChatRequest, error) {
+func (c *call) chatRequest(v *invocationRequest) (*model.ChatRequest, error) {
 	r := v.Request
 	var in chatInput
 	if err := c.part("request.input", r.Input, &in); err != nil {
@@ -118,8 +118,8 @@ func (c *call) chatRequest(v *invocation) (*model.ChatRequest, error) {
 	}, c.checkFileOwners(in.Messages)
 }
 
-func (c *call) invocation() (*invocation, error) {
-	var v invocation
+func (c *call) readInvocation() (*invocationRequest, error) {
+	var v invocationRequest
 	if err := c.body(&v); err != nil {
 		return nil, err
 	}
@@ -135,8 +135,8 @@ func (c *call) invocation() (*invocation, error) {
 	return &v, nil
 }
 
-// usd is a usage with its cost in dollars, as the API returns it.
-type usd struct {
+// usageInDollars is a usage with its cost in dollars, as the API returns it.
+type usageInDollars struct {
 	InputTokens  int64   `json:"input_tokens"`
 	OutputTokens int64   `json:"output_tokens"`
 	TotalTokens  int64   `json:"total_tokens"`
@@ -147,18 +147,18 @@ type usd struct {
 	Estimated    bool    `json:"estimated,omitempty"`
 }
 
-func inDollars(u model.Usage) usd {
-	return usd{
+func inDollars(u model.Usage) usageInDollars {
+	return usageInDollars{
 		u.InputTokens, u.OutputTokens, u.TotalTokens, quota.USD(u.CostNUSD), u.CachedInputTokens, u.CacheWriteTokens, u.ReasoningTokens, u.Estimated,
 	}
 }
 
-// invoked is the response to a model call in the canonical envelope.
-type invoked struct {
+// invocationResponse is the response to a model call in the canonical envelope.
+type invocationResponse struct {
 	RequestID     string              `json:"request_id"`
 	Status        string              `json:"status"`
 	Output        any                 `json:"output"`
-	Usage         usd                 `json:"usage"`
+	Usage         usageInDollars      `json:"usage"`
 	LatencyMS     int64               `json:"latency_ms"`
 	PolicyOutcome model.PolicyOutcome `json:"policy_outcome"`
 	Route         model.RouteTaken    `json:"route"`
@@ -192,7 +192,7 @@ func inEnvelope(err error) error {
 }
 
 func (c *call) invokeModel() error {
-	v, err := c.invocation()
+	v, err := c.readInvocation()
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (c *call) invokeModel() error {
 	if err != nil {
 		return err
 	}
-	var out invoked
+	var out invocationResponse
 	if v.Request.Operation == model.OpEmbed {
 		out, err = c.invokeEmbed(v, caller)
 	} else {
@@ -212,18 +212,18 @@ func (c *call) invokeModel() error {
 	return c.reply(http.StatusOK, member{"response", out}, member{"traceparent", c.traceparent})
 }
 
-func (c *call) invokeChat(v *invocation, caller model.Caller) (invoked, error) {
+func (c *call) invokeChat(v *invocationRequest, caller model.Caller) (invocationResponse, error) {
 	req, err := c.chatRequest(v)
 	if err != nil {
-		return invoked{}, err
+		return invocationResponse{}, err
 	}
 	distrustStates(req)
 	r, err := c.s.o.Models.Chat(c.ctx(), caller, req, nil)
 	if err != nil {
-		return invoked{}, err
+		return invocationResponse{}, err
 	}
-	return invoked{
-		RequestID: req.RequestID, Status: "ok", Usage: inDollars(r.Usage), LatencyMS: r.LatencyMS, PolicyOutcome: whole(r.PolicyOutcome), Route: r.Route,
+	return invocationResponse{
+		RequestID: req.RequestID, Status: "ok", Usage: inDollars(r.Usage), LatencyMS: r.LatencyMS, PolicyOutcome: withEmptyLists(r.PolicyOutcome), Route: r.Route,
 		Output: chatOutputOf(r),
 	}, nil
 }
@@ -255,7 +255,7 @@ func chatOutputOf(r *model.ChatResult) *chatOutput {
 }
 
 // embedRequest turns the envelope into an embedding request.
-func (c *call) embedRequest(v *invocation) (req *model.EmbedRequest, encoding string, err error) {
+func (c *call) embedRequest(v *invocationRequest) (req *model.EmbedRequest, encoding string, err error) {
 	var in embedInput
 	if err := c.part("request.input", v.Request.Input, &in); err != nil {
 		return nil, "", err
@@ -272,14 +272,14 @@ func (c *call) embedRequest(v *invocation) (req *model.EmbedRequest, encoding st
 	return &model.EmbedRequest{RequestID: requestID(r.RequestID), ModelRef: r.ModelRef, Texts: in.Texts, Requirements: r.Requirements}, in.EncodingFormat, nil
 }
 
-func (c *call) invokeEmbed(v *invocation, caller model.Caller) (invoked, error) {
+func (c *call) invokeEmbed(v *invocationRequest, caller model.Caller) (invocationResponse, error) {
 	req, encoding, err := c.embedRequest(v)
 	if err != nil {
-		return invoked{}, err
+		return invocationResponse{}, err
 	}
 	r, err := c.s.o.Models.Embed(c.ctx(), caller, req)
 	if err != nil {
-		return invoked{}, err
+		return invocationResponse{}, err
 	}
 	type vector struct {
 		Index  int `json:"index"`
@@ -289,14 +289,14 @@ func (c *call) invokeEmbed(v *invocation, caller model.Caller) (invoked, error) 
 	for i, v := range r.Vectors {
 		vectors[i] = vector{Index: i, Vector: EncodeVector(v, encoding)}
 	}
-	return invoked{
-		RequestID: req.RequestID, Status: "ok", Usage: inDollars(r.Usage), LatencyMS: r.LatencyMS, PolicyOutcome: whole(r.PolicyOutcome), Route: r.Route,
+	return invocationResponse{
+		RequestID: req.RequestID, Status: "ok", Usage: inDollars(r.Usage), LatencyMS: r.LatencyMS, PolicyOutcome: withEmptyLists(r.PolicyOutcome), Route: r.Route,
 		Output: map[string]any{"type": "embedding", "embeddings": vectors},
 	}, nil
 }
 
 func (c *call) explainModel() error {
-	v, err := c.invocation()
+	v, err := c.readInvocation()
 	if err != nil {
 		return err
 	}

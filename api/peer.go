@@ -71,7 +71,7 @@ func (c *call) peerCapabilities() error {
 	if err != nil {
 		return err
 	}
-	offer, err := c.offer(read)
+	offer, err := c.capabilities(read)
 	if err != nil {
 		return err
 	}
@@ -122,11 +122,11 @@ func commaList(lines []string) (list []string) {
 
 // offerTenant adds what the caller's tenant may use.
 func (c *call) offerTenant(read storage.Read, offer *registry.Capabilities) error {
-	infos, err := c.models(read)
+	infos, err := c.tenantModels(read)
 	if err != nil {
 		return err
 	}
-	offer.Models = offered(infos)
+	offer.Models = summarizeModels(infos)
 	if !c.auth.Has(tenancy.AgentsRead) {
 		return nil
 	}
@@ -193,8 +193,8 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 	return nil
 }
 
-// offered summarises the available models.
-func offered(infos []model.Info) registry.ModelsOffered {
+// summarizeModels summarises the available models.
+func summarizeModels(infos []model.Info) registry.ModelsOffered {
 	o := registry.ModelsOffered{Tiers: []string{}, Backends: []string{}}
 	for i := range infos {
 		o.Tiers = append(o.Tiers, infos[i].Tiers...)
@@ -209,8 +209,8 @@ func offered(infos []model.Info) registry.ModelsOffered {
 	return o
 }
 
-// offer returns what this node can do for the caller.
-func (c *call) offer(read storage.Read) (*registry.Capabilities, error) {
+// capabilities returns what this node can do for the caller.
+func (c *call) capabilities(read storage.Read) (*registry.Capabilities, error) {
 	offer := c.s.o.About.capabilities()
 	add := c.offerTenant
 	if c.peer != nil {

@@ -71,7 +71,7 @@ func (c *call) discloseModels(ctx context.Context, tenants []grantedTenant, caps
 		}
 	}
 
-	caps.Models = offered(infos)
+	caps.Models = summarizeModels(infos)
 	return nil
 }
 

@@ -40,7 +40,7 @@ func (c *call) listPeers() error {
 		return err
 	}
 	shown := make([]judgedPeer, 0, len(page))
-	offer := sync.OnceValues(func() (*registry.Capabilities, error) { return c.offer(read) })
+	offer := sync.OnceValues(func() (*registry.Capabilities, error) { return c.capabilities(read) })
 	for i := range page {
 		p, err := c.shownPeer(page[i], offer)
 		if err != nil {
@@ -74,7 +74,7 @@ func (c *call) getPeer() error {
 	if err != nil {
 		return err
 	}
-	shown, err := c.shownPeer(p, func() (*registry.Capabilities, error) { return c.offer(read) })
+	shown, err := c.shownPeer(p, func() (*registry.Capabilities, error) { return c.capabilities(read) })
 	shown.Namesakes = namesakes
 	return c.result(c.index, err, http.StatusOK, member{"peer", judgedPeer{shown, c.peerVerdict(&p)}})
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// planner is the part of a resource that says what a put would do.
-type planner[T, V any] struct {
+// putPlanner is the part of a resource that says what a put would do.
+type putPlanner[T, V any] struct {
 	// compare validates an object as a put does, without contacting a server. It returns the stored
 	// object, or nil, and the one that would replace it.
 	compare func(T) (before, after *V, err error)
@@ -34,8 +34,8 @@ type planner[T, V any] struct {
 	manage    func(ctx context.Context, by tenancy.Actor, id, set string) (uint64, error)
 }
 
-// planned names the objects that the caller is going to put first. References to them are valid.
-type planned struct {
+// plannedObjects names the objects that the caller is going to put first. References to them are valid.
+type plannedObjects struct {
 	Agents   []string `json:"agents"`
 	Tools    []string `json:"tools"`
 	Rulesets []string `json:"rulesets"`
@@ -45,15 +45,17 @@ type planned struct {
 
 // The methods of planned may be called on nil, which has no objects.
 
-func (p *planned) hasAgent(agentID string) bool {
+func (p *plannedObjects) hasAgent(agentID string) bool {
 	return p != nil && slices.Contains(p.Agents, agentID)
 }
 
-func (p *planned) hasRuleset(policyID string) bool {
+func (p *plannedObjects) hasRuleset(policyID string) bool {
 	return p != nil && slices.Contains(p.Rulesets, policyID)
 }
 
-func (p *planned) hasTool(toolID string) bool { return p != nil && slices.Contains(p.Tools, toolID) }
+func (p *plannedObjects) hasTool(toolID string) bool {
+	return p != nil && slices.Contains(p.Tools, toolID)
+}
 
 // The actions of a plan.
 const (
@@ -135,7 +137,7 @@ func (r resource[T, V]) planPut(v T) (*putPlan, *V, error) {
 	return p, after, nil
 }
 
-func (p *planner[T, V]) encode(v *V) (encoded jsondiff.Value, err error) {
+func (p *putPlanner[T, V]) encode(v *V) (encoded jsondiff.Value, err error) {
 	if v == nil {
 		return encoded, nil
 	}

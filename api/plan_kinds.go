@@ -20,9 +20,9 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func (c *call) agentPlanner() *planner[agent.Agent, agent.Agent] {
+func (c *call) agentPlanner() *putPlanner[agent.Agent, agent.Agent] {
 	catalog := c.s.o.Catalog
-	return &planner[agent.Agent, agent.Agent]{
+	return &putPlanner[agent.Agent, agent.Agent]{
 		readScope: tenancy.AgentsRead, effects: c.agentEffects, manage: catalog.ManageAgent,
 		set:       func(a *agent.Agent) string { return a.ManagedBy },
 		managedBy: func(a *agent.Agent) *string { return &a.ManagedBy },
@@ -53,9 +53,9 @@ func (c *call) agentEffects(before, after *agent.Agent, _ []jsondiff.Change) (ef
 	return effects
 }
 
-func (c *call) toolPlanner() *planner[agent.Tool, agent.Tool] {
+func (c *call) toolPlanner() *putPlanner[agent.Tool, agent.Tool] {
 	catalog := c.s.o.Catalog
-	return &planner[agent.Tool, agent.Tool]{
+	return &putPlanner[agent.Tool, agent.Tool]{
 		readScope: tenancy.AgentsRead, effects: toolEffects, manage: catalog.ManageTool,
 		set:       func(t *agent.Tool) string { return t.ManagedBy },
 		managedBy: func(t *agent.Tool) *string { return &t.ManagedBy },
@@ -66,7 +66,7 @@ func (c *call) toolPlanner() *planner[agent.Tool, agent.Tool] {
 				return nil, nil, err
 			}
 
-			before, after, err = catalog.PlanTool(c.ctx(), by, latest(), t, cmp.Or(c.planned, new(planned)).ReplacedTool)
+			before, after, err = catalog.PlanTool(c.ctx(), by, latest(), t, cmp.Or(c.planned, new(plannedObjects)).ReplacedTool)
 			if err == nil && c.planned != nil { // a put gets this warning after it has succeeded
 				c.bodyWarnings = append(c.bodyWarnings, toolauth.ChangeWarnings(before, after)...)
 			}
@@ -94,9 +94,9 @@ func toolEffects(before, after *agent.Tool, changes []jsondiff.Change) (effects 
 	return effects
 }
 
-func (c *call) rulesetPlanner() *planner[sentRuleset, policy.Stored] {
+func (c *call) rulesetPlanner() *putPlanner[sentRuleset, policy.Stored] {
 	rulesets := c.s.o.Rulesets
-	return &planner[sentRuleset, policy.Stored]{
+	return &putPlanner[sentRuleset, policy.Stored]{
 		manage:    rulesets.Manage,
 		set:       func(r *sentRuleset) string { return r.ManagedBy },
 		managedBy: func(r *policy.Stored) *string { return &r.ManagedBy },
@@ -119,9 +119,9 @@ func (c *call) plansMissingAgent(route *placement.Route) bool {
 	return c.planned != nil && local && c.agentMissing(route.Match.AgentID)
 }
 
-func (c *call) routePlanner() *planner[placement.Definition, shownRoute] {
+func (c *call) routePlanner() *putPlanner[placement.Definition, shownRoute] {
 	routes := c.s.o.Routes
-	return &planner[placement.Definition, shownRoute]{
+	return &putPlanner[placement.Definition, shownRoute]{
 		manage:    routes.Manage,
 		set:       func(d *placement.Definition) string { return d.ManagedBy },
 		managedBy: func(v *shownRoute) *string { return &v.ManagedBy },
@@ -141,9 +141,9 @@ func (c *call) routePlanner() *planner[placement.Definition, shownRoute] {
 	}
 }
 
-func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] {
+func (c *call) schedulePlanner() *putPlanner[schedule.Schedule, schedule.Schedule] {
 	schedules := c.s.o.Schedules
-	return &planner[schedule.Schedule, schedule.Schedule]{
+	return &putPlanner[schedule.Schedule, schedule.Schedule]{
 		manage:    schedules.Manage,
 		mask:      maskTriggerSecret,
 		set:       func(s *schedule.Schedule) string { return s.ManagedBy },
@@ -179,9 +179,9 @@ func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] 
 	}
 }
 
-func (c *call) webhookPlanner() *planner[webhook.Webhook, webhook.Webhook] {
+func (c *call) webhookPlanner() *putPlanner[webhook.Webhook, webhook.Webhook] {
 	webhooks := c.s.o.Webhooks
-	return &planner[webhook.Webhook, webhook.Webhook]{
+	return &putPlanner[webhook.Webhook, webhook.Webhook]{
 		manage:    webhooks.Manage,
 		set:       func(w *webhook.Webhook) string { return w.ManagedBy },
 		managedBy: func(w *webhook.Webhook) *string { return &w.ManagedBy },

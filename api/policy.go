@@ -52,7 +52,7 @@ func (c *call) getPrices() error {
 // usablePrices returns the prices of the models that the caller's tenant may use. The rest of the list
 // would tell a customer which models its seller buys, and for how much.
 func (c *call) usablePrices(read storage.Read, asOf time.Time) (*meter.PriceList, error) {
-	models, err := c.models(read)
+	models, err := c.tenantModels(read)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ type resource[T, V any] struct {
 	// status, if set, returns further members for the response to a get.
 	status func(*V) []member
 	// plan is set for the kinds that can be planned, and belong to a set.
-	plan *planner[T, V]
+	plan *putPlanner[T, V]
 }
 
 // serveGet responds with the object that the path names.
@@ -132,7 +132,7 @@ func (r resource[T, V]) read(c *call) (name string, sent json.RawMessage, err er
 	}
 
 	if r.plan != nil {
-		c.planned = new(planned)
+		c.planned = new(plannedObjects)
 	}
 	sent, err = c.wrapped(r.noun)
 	return name, sent, err

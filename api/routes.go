@@ -18,8 +18,8 @@ func at(method, path string, scope tenancy.Scope, serve func(*call) error) Route
 	return Route{Method: method, Template: path, Scope: scope, serve: serve}
 }
 
-// admin returns a route for the administrators of tenants.
-func admin(method, path string, serve func(*call) error) Route {
+// tenantAdmin returns a route for the administrators of tenants.
+func tenantAdmin(method, path string, serve func(*call) error) Route {
 	return Route{Method: method, Template: path, Scope: tenancy.TenantsAdmin, Admin: true, serve: serve}
 }
 
@@ -166,7 +166,7 @@ var apiRoutes = []Route{
 	at("PUT", "/v1/policy/rulesets/{policy_id}", tenancy.TenantsAdmin, put((*call).rulesets)),
 	at("POST", "/v1/policy/rulesets/{policy_id}:plan", tenancy.TenantsAdmin, plan((*call).rulesets)),
 	at("DELETE", "/v1/policy/rulesets/{policy_id}", tenancy.TenantsAdmin, remove((*call).rulesets)),
-	at("GET", "/v1/usage", tenancy.TenantsAdmin, (*call).usage).buyers().viewers(),
+	at("GET", "/v1/usage", tenancy.TenantsAdmin, (*call).getUsage).buyers().viewers(),
 	at("GET", "/v1/usage/budgets", tenancy.TenantsAdmin, (*call).listBudgetCounters).viewers(),
 	at("GET", "/v1/budgets", tenancy.TenantsAdmin, list((*call).budgets)).viewers(),
 	at("GET", "/v1/budgets/{budget_id}", tenancy.TenantsAdmin, get((*call).budgets)).viewers(),
@@ -233,28 +233,28 @@ var apiRoutes = []Route{
 
 	platform("POST", "/v1/admin/tenants", (*call).createTenant),
 	platform("GET", "/v1/admin/tenants", (*call).listTenants).viewers(),
-	admin("GET", "/v1/admin/tenants/{id}", (*call).getTenant).viewers(),
-	admin("PATCH", "/v1/admin/tenants/{id}", (*call).updateTenant),
-	admin("DELETE", "/v1/admin/tenants/{id}", (*call).deleteTenant),
-	admin("GET", "/v1/admin/tenants/{id}/export", (*call).exportTenant).waits(always),
+	tenantAdmin("GET", "/v1/admin/tenants/{id}", (*call).getTenant).viewers(),
+	tenantAdmin("PATCH", "/v1/admin/tenants/{id}", (*call).updateTenant),
+	tenantAdmin("DELETE", "/v1/admin/tenants/{id}", (*call).deleteTenant),
+	tenantAdmin("GET", "/v1/admin/tenants/{id}/export", (*call).exportTenant).waits(always),
 	platform("GET", "/v1/admin/tenant-deletions", (*call).listTenantDeletions).viewers(),
-	admin("POST", "/v1/admin/tenants/{id}:enable", setTenantStatus(tenancy.Active)),
-	admin("POST", "/v1/admin/tenants/{id}:disable", setTenantStatus(tenancy.Disabled)).waits(unlessDiskFull),
-	admin("GET", "/v1/admin/tenants/{id}/quotas", (*call).getQuotas).viewers(),
-	admin("PUT", "/v1/admin/tenants/{id}/quotas", (*call).putQuotas),
-	admin("POST", "/v1/admin/tenants/{id}/keys", (*call).issueKey),
-	admin("GET", "/v1/admin/tenants/{id}/keys", (*call).listKeys).viewers(),
-	admin("POST", "/v1/admin/tenants/{id}/keys/{key_id}:rotate", (*call).rotateKey),
-	admin("DELETE", "/v1/admin/tenants/{id}/keys/{key_id}", (*call).revokeKey),
+	tenantAdmin("POST", "/v1/admin/tenants/{id}:enable", setTenantStatus(tenancy.Active)),
+	tenantAdmin("POST", "/v1/admin/tenants/{id}:disable", setTenantStatus(tenancy.Disabled)).waits(unlessDiskFull),
+	tenantAdmin("GET", "/v1/admin/tenants/{id}/quotas", (*call).getQuotas).viewers(),
+	tenantAdmin("PUT", "/v1/admin/tenants/{id}/quotas", (*call).putQuotas),
+	tenantAdmin("POST", "/v1/admin/tenants/{id}/keys", (*call).issueKey),
+	tenantAdmin("GET", "/v1/admin/tenants/{id}/keys", (*call).listKeys).viewers(),
+	tenantAdmin("POST", "/v1/admin/tenants/{id}/keys/{key_id}:rotate", (*call).rotateKey),
+	tenantAdmin("DELETE", "/v1/admin/tenants/{id}/keys/{key_id}", (*call).revokeKey),
 	platform("GET", "/v1/admin/issuers", (*call).listIssuers).viewers(),
 	platform("POST", "/v1/admin/issuers:explain", (*call).explainToken).waits(never),
 	platform("GET", "/v1/admin/issuers/{issuer_id}", get((*call).issuers)).viewers(),
 	platform("PUT", "/v1/admin/issuers/{issuer_id}", put((*call).issuers)),
 	platform("DELETE", "/v1/admin/issuers/{issuer_id}", remove((*call).issuers)),
-	admin("GET", "/v1/admin/audit", (*call).listAudit).viewers(),
-	admin("GET", "/v1/admin/audit/retention", (*call).getAuditRetention).viewers(),
+	tenantAdmin("GET", "/v1/admin/audit", (*call).listAudit).viewers(),
+	tenantAdmin("GET", "/v1/admin/audit/retention", (*call).getAuditRetention).viewers(),
 	platform("PUT", "/v1/admin/audit/retention", (*call).putAuditRetention),
-	platform("POST", "/v1/admin/backup", (*call).backup),
+	platform("POST", "/v1/admin/backup", (*call).streamBackup),
 	platform("GET", "/v1/admin/backup-targets", (*call).listBackupTargets).viewers(),
 	platform("GET", "/v1/admin/backup-targets/{name}", (*call).getBackupTarget).viewers(),
 	platform("PUT", "/v1/admin/backup-targets/{name}", inDrill(drill.Backups, (*call).putBackupTarget)),
@@ -281,7 +281,7 @@ var apiRoutes = []Route{
 	platform("POST", "/v1/admin/cluster/join-secrets", (*call).createJoinSecret),
 	platform("GET", "/v1/admin/cluster/join-secrets", (*call).listJoinSecrets).viewers(),
 	platform("DELETE", "/v1/admin/cluster/join-secrets/{secret_id}", (*call).revokeJoinSecret),
-	admin("GET", "/v1/admin/backends", (*call).backends).viewers(),
+	tenantAdmin("GET", "/v1/admin/backends", (*call).listBackends).viewers(),
 	platform("GET", "/v1/admin/backends/{name}", (*call).getBackend).viewers(),
 	platform("PUT", "/v1/admin/backends/{name}", inDrill(drill.Models, (*call).putBackend)),
 	platform("DELETE", "/v1/admin/backends/{name}", (*call).deleteBackend),
@@ -289,6 +289,6 @@ var apiRoutes = []Route{
 	platform("GET", "/v1/admin/tiers", (*call).listTiers).viewers(),
 	platform("PUT", "/v1/admin/tiers/{tier}", (*call).putTier),
 	platform("DELETE", "/v1/admin/tiers/{tier}", (*call).deleteTier),
-	admin("GET", "/v1/admin/prices", (*call).getPrices).viewers(),
+	tenantAdmin("GET", "/v1/admin/prices", (*call).getPrices).viewers(),
 	{Method: "PUT", Template: "/v1/admin/prices", Scope: tenancy.PlatformAdmin, Admin: true, MaxBody: pricesBody, serve: (*call).putPrices},
 }

@@ -33,7 +33,7 @@ func (c *call) createRun() error {
 			return err
 		}
 	}
-	return c.create(agentID, req, meta)
+	return c.createOrDryRun(agentID, req, meta)
 }
 
 // checkRetried returns an error unless the caller may name a run as the one that it retries.
@@ -65,8 +65,8 @@ func (c *call) checkRetried(agentID, runID string) error {
 	return nil
 }
 
-// create responds with the run that a decoded request creates, or with its dry run.
-func (c *call) create(agentID string, req run.Request, meta run.Meta) error {
+// createOrDryRun responds with the run that a decoded request creates, or with its dry run.
+func (c *call) createOrDryRun(agentID string, req run.Request, meta run.Meta) error {
 	if err := c.checkRequiredApprovals("", agentID, req.Tooling.RequireApproval); err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ type runWait struct {
 
 // wait returns when the run has ended or needs a person, or after d. It counts as an event stream.
 func (w *runWait) wait(d time.Duration) (err error) {
-	if w.allowed, err = w.c.againWith(tenancy.RunsRead); err != nil {
+	if w.allowed, err = w.c.recheckScope(tenancy.RunsRead); err != nil {
 		return err
 	}
 	place, err := w.c.s.streams.begin(w.c.auth.TenantID)

@@ -225,8 +225,8 @@ type Server struct {
 	reads    trust.ForwardTokenCache
 	routes   []Route
 	pages    func() (map[string]*page, error) // by path; loaded on first use
-	streams  *streams
-	fetches  *streams        // of tool workers
+	streams  *streamRegistry
+	fetches  *streamRegistry // of tool workers
 	uploads  trigger.Uploads // of events
 	refusals *zaplog.Limiter // limits the log lines about peers that are refused without a reason in the response
 
@@ -258,7 +258,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(o.About.maxStreams()), fetches: newStreams(o.About.maxFetches()),
+		o: o, log: o.Logger, joins: o.Cluster, streams: newStreamRegistry(o.About.maxStreams()), fetches: newStreamRegistry(o.About.maxFetches()),
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
 		guard:       ownership.Guard{ownership.Run: o.RunQueries, ownership.File: o.Files, ownership.Response: o.Responses},
 		largeBodies: bodyPool{limit: o.BodyMemory}, mediumBodies: bodyPool{limit: o.MediumBodyMemory},

@@ -32,9 +32,9 @@ type statementView struct {
 	SingleSigner bool `json:"single_signer,omitempty"`
 }
 
-// ledgers returns the ledgers of the peering that the path names. An organisation's name stands for
+// pathLedgers returns the ledgers of the peering that the path names. An organisation's name stands for
 // all peerings with it, because ledgers outlast their peering. A path without one stands for all partners.
-func (c *call) ledgers() ([]ledger.Ledger, storage.Read, error) {
+func (c *call) pathLedgers() ([]ledger.Ledger, storage.Read, error) {
 	name := c.params.ByName("peering_id")
 	read, err := c.read()
 	if name != "" {
@@ -66,7 +66,7 @@ func (c *call) ledgers() ([]ledger.Ledger, storage.Read, error) {
 
 // statementsOf returns the month's statements of the path's ledgers, except for those with nothing to say.
 func (c *call) statementsOf(month receipt.Month) (found []*ledger.Statement, err error) {
-	all, read, err := c.ledgers()
+	all, read, err := c.pathLedgers()
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ func (c *call) listLedgerPages() error {
 	if err != nil {
 		return fault.Invalid("after", "The parameter \"after\" must be a ledger page number, or 0 to start from the first page.")
 	}
-	l, err := c.ledger(c.query.Get("ledger_id"))
+	l, err := c.namedLedger(c.query.Get("ledger_id"))
 	if err != nil {
 		return err
 	}
@@ -184,12 +184,12 @@ func (c *call) listLedgerPages() error {
 	return c.reply(http.StatusOK, listOf("pages", pages), listOf("signers", certs.Signers))
 }
 
-// ledger returns one of the path's ledgers.
-func (c *call) ledger(ledgerID string) (*ledger.Ledger, error) {
+// namedLedger returns one of the path's ledgers.
+func (c *call) namedLedger(ledgerID string) (*ledger.Ledger, error) {
 	if err := validID("ledger_id", ledgerID); err != nil {
 		return nil, err
 	}
-	all, _, err := c.ledgers()
+	all, _, err := c.pathLedgers()
 	if err != nil {
 		return nil, err
 	}
@@ -220,7 +220,7 @@ func (c *call) proposeAdjustment() error {
 		return fault.Invalid("amount", "amount must be an integer string in nano-dollars (\"1000000000\" is $1); the maximum is %v.",
 			receipt.MaxAmount)
 	}
-	l, err := c.ledger(body.LedgerID)
+	l, err := c.namedLedger(body.LedgerID)
 	if err != nil {
 		return err
 	}

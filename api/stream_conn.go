@@ -37,18 +37,18 @@ func (s *connSink) close() {
 		_ = s.conn.Close()
 		return
 	}
-	back := &oneConn{conn: &keptAlive{Conn: s.conn, idle: s.home.IdleTimeout}}
+	back := &singleConnListener{conn: &returnedConn{Conn: s.conn, idle: s.home.IdleTimeout}}
 	_ = s.home.Serve(back) // serves the connection in a goroutine of its own, and returns
 	if back.conn != nil {  // the server is closing
 		_ = back.conn.Close()
 	}
 }
 
-// keptAlive is a connection between two requests. The server that it is returned to takes it for a new one, and would close it if the
+// returnedConn is a connection between two requests. The server that it is returned to takes it for a new one, and would close it if the
 // next request didn't begin within the time for a request's header; clients, which expect a connection to stay open for longer,
 // would lose a request that they send at that moment. So the first deadline counts from the next request's first byte, for which the
 // connection waits as long as any idle one.
-type keptAlive struct {
+type returnedConn struct {
 	net.Conn
 	idle   time.Duration // 0: without limit
 	header time.Duration // the deadline that the server has set, from now on; 0: none
@@ -56,10 +56,10 @@ type keptAlive struct {
 }
 
 // NetConn returns the underlying connection.
-func (c *keptAlive) NetConn() net.Conn { return c.Conn }
+func (c *returnedConn) NetConn() net.Conn { return c.Conn }
 
 // SetReadDeadline implements net.Conn.
-func (c *keptAlive) SetReadDeadline(t time.Time) error {
+func (c *returnedConn) SetReadDeadline(t time.Time) error {
 	if c.begun || t.IsZero() {
 		return c.Conn.SetReadDeadline(t)
 	}
@@ -71,7 +71,7 @@ func (c *keptAlive) SetReadDeadline(t time.Time) error {
 }
 
 // Read implements net.Conn.
-func (c *keptAlive) Read(b []byte) (int, error) {
+func (c *returnedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if !c.begun && n > 0 {
 		c.begun = true
@@ -82,13 +82,13 @@ func (c *keptAlive) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// oneConn is a listener that yields one connection.
-type oneConn struct{ conn net.Conn }
+// singleConnListener is a listener that yields one connection.
+type singleConnListener struct{ conn net.Conn }
 
-var _ net.Listener = (*oneConn)(nil)
+var _ net.Listener = (*singleConnListener)(nil)
 
 // Accept implements net.Listener.
-func (l *oneConn) Accept() (net.Conn, error) {
+func (l *singleConnListener) Accept() (net.Conn, error) {
 	conn := l.conn
 	if l.conn = nil; conn == nil {
 		return nil, net.ErrClosed
@@ -97,7 +97,7 @@ func (l *oneConn) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (l *oneConn) Close() error { return nil }
+func (l *singleConnListener) Close() error { return nil }
 
 // Addr implements net.Listener.
-func (l *oneConn) Addr() net.Addr { return nil }
+func (l *singleConnListener) Addr() net.Addr { return nil }

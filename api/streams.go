@@ -32,8 +32,8 @@ func (a *About) maxFetches() int {
 	return min(max(a.MaxEventStreams/4, 1), maxStreams)
 }
 
-// streams tracks all open event streams, because the HTTP server's own shutdown doesn't know hijacked connections.
-type streams struct {
+// streamRegistry tracks all open event streams, because the HTTP server's own shutdown doesn't know hijacked connections.
+type streamRegistry struct {
 	limit  int
 	mu     sync.Mutex
 	n      int
@@ -43,13 +43,13 @@ type streams struct {
 	wg     sync.WaitGroup
 }
 
-func newStreams(limit int) *streams {
+func newStreamRegistry(limit int) *streamRegistry {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &streams{limit: limit, of: make(map[string]int), ctx: ctx, cancel: cancel}
+	return &streamRegistry{limit: limit, of: make(map[string]int), ctx: ctx, cancel: cancel}
 }
 
 // begin registers a stream of a tenant, whose context ends when the node drains. The caller has to call end.
-func (s *streams) begin(tenantID string) (*slot, error) {
+func (s *streamRegistry) begin(tenantID string) (*streamSlot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
@@ -67,20 +67,20 @@ func (s *streams) begin(tenantID string) (*slot, error) {
 	s.n++
 	s.of[tenantID]++
 	s.wg.Add(1)
-	l := &slot{s: s, tenantID: tenantID}
+	l := &streamSlot{s: s, tenantID: tenantID}
 	l.ctx, l.cancel = context.WithCancel(s.ctx)
 	return l, nil
 }
 
-// slot is the registration of one stream.
-type slot struct {
-	s        *streams
+// streamSlot is the registration of one stream.
+type streamSlot struct {
+	s        *streamRegistry
 	tenantID string
 	ctx      context.Context
 	cancel   context.CancelFunc
 }
 
-func (l *slot) end() {
+func (l *streamSlot) end() {
 	l.cancel()
 	l.s.mu.Lock()
 	l.s.n--
@@ -91,15 +91,15 @@ func (l *slot) end() {
 	l.s.wg.Done()
 }
 
-func (s *streams) len() int {
+func (s *streamRegistry) len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.n
 }
 
-func (s *streams) draining() bool { return s.ctx.Err() != nil }
+func (s *streamRegistry) draining() bool { return s.ctx.Err() != nil }
 
-func (s *streams) drain(ctx context.Context) {
+func (s *streamRegistry) drain(ctx context.Context) {
 	s.cancel()
 	done := make(chan struct{})
 	go func() { s.wg.Wait(); close(done) }()
@@ -109,8 +109,8 @@ func (s *streams) drain(ctx context.Context) {
 	}
 }
 
-// sink takes complete frames. finish marks the stream as complete; close ends it, complete or not.
-type sink interface {
+// frameSink takes complete frames. finish marks the stream as complete; close ends it, complete or not.
+type frameSink interface {
 	write(frames []byte) error
 	finish()
 	close()
@@ -121,7 +121,7 @@ type eventStream struct {
 	log *zap.Logger
 	// behind returns an error while this node doesn't learn what happens in its cluster.
 	behind  func() error
-	streams *streams
+	streams *streamRegistry
 	cursor  *event.Cursor
 	// allowed checks the reader's rights again: a key may have been revoked, a tenant disabled, a peering suspended.
 	allowed func(context.Context) error
@@ -133,7 +133,7 @@ type eventStream struct {
 
 // run writes what the cursor yields until the run has ended or an error occurs; then it has closed the cursor and out. If the
 // stream was idle for longer than its patience, quiet is true, both are still open, and the stream continues elsewhere.
-func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
+func (st *eventStream) run(ctx context.Context, out frameSink) (quiet bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			quiet = false
@@ -181,7 +181,7 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 
 // flush writes the events that are stored when the node drains. Its workers have only just stopped,
 // so the last of them may end the run.
-func (st *eventStream) flush(ctx context.Context, out sink) {
+func (st *eventStream) flush(ctx context.Context, out frameSink) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
 

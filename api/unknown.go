@@ -15,8 +15,8 @@ import (
 // as a limit or a safeguard. Objects are often read, changed and sent back whole, so a body may also have
 // the fields that only responses have.
 
-// tolerance reports whether a request may have a field for which its Go type has no place.
-type tolerance func(path string, value []byte) bool
+// fieldTolerance reports whether a request may have a field for which its Go type has no place.
+type fieldTolerance func(path string, value []byte) bool
 
 // isEnvelopeField reports whether a name may stand at the top level of any body.
 func isEnvelopeField(name string) bool {
@@ -45,7 +45,7 @@ var ignorableFields = map[string][]string{
 }
 
 // ignorable returns the tolerance of the member at a path of the body, or for "" of the body itself.
-func ignorable(within string) tolerance {
+func ignorable(within string) fieldTolerance {
 	return func(path string, _ []byte) bool {
 		if within != "" {
 			path = within + "." + path
@@ -77,7 +77,7 @@ func (c *call) storedPart(path string, raw []byte, v any, stored func() json.Raw
 }
 
 // alreadyIn tolerates the fields that a stored member has with the same values.
-func alreadyIn(stored func() json.RawMessage, v any) tolerance {
+func alreadyIn(stored func() json.RawMessage, v any) fieldTolerance {
 	fields := sync.OnceValue(func() map[string][]byte {
 		found := map[string][]byte{}
 		_ = strictjson.VisitIgnored(stored(), v, func(path string, value []byte) { found[path] = value }) // it may be empty
@@ -89,7 +89,7 @@ func alreadyIn(stored func() json.RawMessage, v any) tolerance {
 
 // inspect decodes raw into v, and refuses the first unknown field unless the route is tolerant. path
 // locates raw in the body, and is "" for the body itself. visit is that of strictjson.Visit.
-func (c *call) inspect(path string, raw []byte, v any, visit func(name, raw []byte), tolerated tolerance) error {
+func (c *call) inspect(path string, raw []byte, v any, visit func(name, raw []byte), tolerated fieldTolerance) error {
 	unknown, err := strictjson.Inspect(raw, v, visit)
 	if len(unknown) == 0 {
 		return strictjson.Within(path, err)
@@ -100,7 +100,7 @@ func (c *call) inspect(path string, raw []byte, v any, visit func(name, raw []by
 }
 
 // onlyKnown is inspect for a member that is decoded elsewhere, which also reports its other errors.
-func (c *call) onlyKnown(path string, raw []byte, v any, tolerated tolerance) error {
+func (c *call) onlyKnown(path string, raw []byte, v any, tolerated fieldTolerance) error {
 	if !c.strict {
 		return nil
 	}

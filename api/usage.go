@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-func (c *call) usage() error {
+func (c *call) getUsage() error {
 	read, err := c.read()
 	if err != nil {
 		return err

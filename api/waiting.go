@@ -55,7 +55,7 @@ func NewWaiting(o WaitingOptions) (*Server, error) {
 			Store: noStore{}, About: o.About, Logger: o.Logger,
 			Dependencies: func(context.Context) map[string]error { return map[string]error{"cluster": o.Waits()} },
 		},
-		log: o.Logger, joins: o.Joins, streams: newStreams(maxStreams), fetches: newStreams(maxStreams),
+		log: o.Logger, joins: o.Joins, streams: newStreamRegistry(maxStreams), fetches: newStreamRegistry(maxStreams),
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
 		largeBodies: bodyPool{limit: DefaultBodyMemory},
 	}
