@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -48,7 +49,7 @@ func TestMessages_Errors(t *testing.T) {
 		{request{method: "GET", path: "/v1/models/none", key: key, header: version}, 404, "not_found_error", "false", "model"},
 	} {
 		a := w.want(c.status, c.request)
-		var e api.AnthropicError
+		var e reply.AnthropicError
 		w.must(json.Unmarshal(a.raw, &e))
 		if e.Type != "error" || e.Error.Type != c.kind || a.Header.Get("X-Should-Retry") != c.retry ||
 			e.RequestID == "" || e.RequestID != a.Header.Get("Request-Id") || !strings.Contains(string(a.raw), c.says) {

@@ -13,23 +13,23 @@ import (
 func (c *call) pinConnection() error {
 	owner := connlimit.Unlimited
 	switch {
-	case c.auth == nil:
-		if c.peer != nil {
-			owner = "peer/" + c.peer.id.TrustDomain
+	case c.Auth == nil:
+		if c.Peer != nil {
+			owner = "peer/" + c.Peer.ID.TrustDomain
 		}
-	case c.isViewer(): // a tenant neither pays for being viewed, nor can prevent it
-		owner = c.auth.HomeTenantID
-		c.r = c.r.WithContext(connlimit.WithOwner(c.ctx(), owner))
-	case !c.route.Admin || !c.auth.Has(tenancy.PlatformAdmin):
-		owner = c.auth.TenantID
-		c.r = c.r.WithContext(connlimit.WithOwner(c.ctx(), owner))
+	case c.IsViewer(): // a tenant neither pays for being viewed, nor can prevent it
+		owner = c.Auth.HomeTenantID
+		c.Request = c.Request.WithContext(connlimit.WithOwner(c.Context(), owner))
+	case !c.route.Admin || !c.Auth.Has(tenancy.PlatformAdmin):
+		owner = c.Auth.TenantID
+		c.Request = c.Request.WithContext(connlimit.WithOwner(c.Context(), owner))
 	}
-	conn := connlimit.FromContext(c.ctx())
+	conn := connlimit.FromContext(c.Context())
 	if !conn.Pin(owner) {
-		c.w.Header().Set("Connection", "close")
+		c.Writer.Header().Set("Connection", "close")
 		return fault.New(fault.RateLimited,
 			"Too many open connections to this node; close some requests or streams, or use another node.").After(time.Second)
 	}
-	c.conn = conn
+	c.Conn = conn
 	return nil
 }

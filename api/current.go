@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -40,32 +39,14 @@ const (
 	// unlessBlocked is for repairs of the cluster. It is like unlessDiskFull, but also admits them at
 	// a leader that can't commit.
 	unlessBlocked
-	// byMessage is for JSON-RPC. The handler calls awaitMessage if the body names a method that acts.
+	// byMessage is for JSON-RPC. The handler calls AwaitMessage if the body names a method that acts.
 	byMessage
-	// unlessDryRun is always, but without a leader the handler calls awaitUnlessDryRun with the body.
+	// unlessDryRun is always, but without a leader the handler calls AwaitUnlessDryRun with the body.
 	unlessDryRun
 )
 
 // readPatience bounds the wait of a read, which has to work during an election.
 const readPatience = time.Second
-
-// waits returns the route with another rule than its method's.
-func (r Route) waits(rule waitRule) Route {
-	r.wait = rule
-	return r
-}
-
-func (r *Route) waitRule() waitRule {
-	switch {
-	case r.wait != byMethod:
-		return r.wait
-	case r.Method == http.MethodGet:
-		return never
-	case r.Method == http.MethodDelete:
-		return unlessDiskFull
-	}
-	return always
-}
 
 // awaitCurrent makes a request wait for the changes that it must obey. It precedes authentication,
 // which depends on them too.
@@ -78,9 +59,9 @@ func (c *call) awaitCurrent(fromPeer bool) error {
 		return err
 	}
 
-	c.catchingUp = c.s.o.Replica != nil && !c.s.o.Replica.CaughtUp()
+	c.CatchingUp = c.s.o.Replica != nil && !c.s.o.Replica.CaughtUp()
 
-	header := c.r.Header.Get("X-AgentOS-Index")
+	header := c.Request.Header.Get("X-AgentOS-Index")
 	if header == "" || c.route.Open {
 		return nil
 	}
@@ -89,7 +70,7 @@ func (c *call) awaitCurrent(fromPeer bool) error {
 	if err != nil { // only reads refuse it
 		return nil
 	}
-	return c.await(index)
+	return c.AwaitIndex(index)
 }
 
 // awaitReplica applies the route's waitRule.
@@ -99,7 +80,7 @@ func (c *call) awaitReplica(fromPeer bool) error {
 	}
 
 	rule := c.route.waitRule()
-	if outer, ok := c.ctx().Value(outerWaitKey{}).(*outerWait); ok {
+	if outer, ok := c.Context().Value(outerWaitKey{}).(*outerWait); ok {
 		return c.inherit(outer, rule)
 	}
 
@@ -107,7 +88,7 @@ func (c *call) awaitReplica(fromPeer bool) error {
 	case never:
 		return nil
 	case ifPossible:
-		c.stale = !c.tryToCatchUp(c.isPaced(fromPeer))
+		c.Stale = !c.tryToCatchUp(c.isPaced(fromPeer))
 		return nil
 	case byMessage:
 		if c.isPaced(fromPeer) { // its credential may just have become valid
@@ -124,7 +105,7 @@ func (c *call) awaitReplica(fromPeer bool) error {
 	if err := c.checkConnected(fromPeer); err != nil { // the peer should try another node at once
 		return cmp.Or(c.admitPeer(), err)
 	}
-	return c.excuse(rule, c.s.o.Replica.AwaitCurrent(c.ctx(), c.isPaced(fromPeer)))
+	return c.excuse(rule, c.s.o.Replica.AwaitCurrent(c.Context(), c.isPaced(fromPeer)))
 }
 
 // excuse returns the error of a wait, or nil if the rule admits the request in spite of it.
@@ -135,7 +116,7 @@ func (c *call) excuse(rule waitRule, err error) error {
 
 	blockedLeader := rule == unlessBlocked && c.s.o.Store.Status().Role == storage.Leader
 	if blockedLeader || isDiskFull(err) {
-		c.excused = err
+		c.Excused = err
 		return nil
 	}
 
@@ -148,17 +129,17 @@ func (c *call) excuse(rule waitRule, err error) error {
 	return err
 }
 
-// awaitUnlessDryRun makes up for a wait that was deferred. A dry run only reads, so it needs no leader.
-func (c *call) awaitUnlessDryRun(dryRun bool) error {
+// AwaitUnlessDryRun makes up for a wait that was deferred. A dry run only reads, so it needs no leader.
+func (c *call) AwaitUnlessDryRun(dryRun bool) error {
 	if !c.waitDeferred {
 		return nil
 	}
 	if dryRun {
-		c.stale = true
+		c.Stale = true
 		return nil
 	}
 
-	refused := c.awaitMessage()
+	refused := c.AwaitMessage()
 	return cmp.Or(c.waited.err, refused)
 }
 
@@ -170,7 +151,7 @@ func (c *call) tryToCatchUp(paced bool) bool {
 		return false
 	}
 
-	ctx, cancel := context.WithTimeout(c.ctx(), readPatience)
+	ctx, cancel := context.WithTimeout(c.Context(), readPatience)
 	defer cancel()
 	return c.s.o.Replica.AwaitCurrent(ctx, paced) == nil
 }
@@ -187,11 +168,11 @@ func (c *call) checkConnected(fromPeer bool) error {
 // hasCredential reports whether the request presents a credential, valid or not.
 func (c *call) hasCredential(fromPeer bool) bool {
 	if fromPeer {
-		certified := c.r.TLS != nil && len(c.r.TLS.PeerCertificates) > 0
-		return certified || local.CallerOf(c.ctx()) != nil
+		certified := c.Request.TLS != nil && len(c.Request.TLS.PeerCertificates) > 0
+		return certified || local.CallerOf(c.Context()) != nil
 	}
 
-	_, err := credential(c.r.Header)
+	_, err := credential(c.Request.Header)
 	return err == nil
 }
 
@@ -204,15 +185,8 @@ func (c *call) isPaced(fromPeer bool) bool {
 		return false
 	}
 
-	secret, _ := credential(c.r.Header)
-	return !c.s.o.Tenants.Recognizes(c.ctx(), secret)
-}
-
-// mayBeOutdated reports whether this node can't claim that the call has read a copy that follows
-// the cluster.
-func (c *call) mayBeOutdated() bool {
-	returning := c.catchingUp && c.query.Get("consistency") != "linearizable"
-	return returning || c.s.o.Store.Status().Leader == "" || c.s.o.Behind() != nil
+	secret, _ := credential(c.Request.Header)
+	return !c.s.o.Tenants.Recognizes(c.Context(), secret)
 }
 
 // outerWait is the result of the wait of a request that is served by calls of the API in this
@@ -244,13 +218,13 @@ func (s *Server) AwaitCurrent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, outerWaitKey{}, &outerWait{err: s.o.Replica.AwaitCurrent(ctx, false)})
 }
 
-// awaitMessage is the wait of a JSON-RPC message that acts, after which the caller is checked again.
+// AwaitMessage is the wait of a JSON-RPC message that acts, after which the caller is checked again.
 // If the wait fails, so do the message's calls of the API, and its protocol reports that.
-func (c *call) awaitMessage() error {
+func (c *call) AwaitMessage() error {
 	if c.s.o.Replica == nil {
 		return nil
 	}
-	c.waited = &outerWait{err: c.s.o.Replica.AwaitCurrent(c.ctx(), false), failsReads: true}
+	c.waited = &outerWait{err: c.s.o.Replica.AwaitCurrent(c.Context(), false), failsReads: true}
 
 	if err := c.authenticate(); err != nil {
 		return err

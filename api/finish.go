@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/api/internal/federation"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/inprocess"
 	"github.com/nexixai/agentos/internal/truncate"
@@ -23,28 +24,28 @@ func (c *call) finish(err error) {
 		code = f.Code
 		if code == fault.Internal && !c.left(err) {
 			c.s.log.Error("request failed",
-				zap.Error(err), zap.String("correlation_id", c.correlationID), zap.String("path", c.template()))
+				zap.Error(err), zap.String("correlation_id", c.CorrelationID), zap.String("path", c.template()))
 		}
-		forward := c.refusedRun(f) // before the body is dropped
-		if !c.wrote && !c.hijacked {
-			c.dropBody()
+		forward := c.s.services.federation.For(&c.Call).RefusedRun(f) // before the body is dropped
+		if !c.Wrote && !c.Hijacked {
+			c.DropBody()
 			if code == fault.Unauthorized {
-				c.w.Header().Set("WWW-Authenticate", c.challenge())
+				c.Writer.Header().Set("WWW-Authenticate", c.challenge())
 			}
-			c.status = c.writeError(err)
+			c.Status = c.WriteError(err)
 		}
 		c.refused(f, forward)
 	}
 	if c.s.o.Observe != nil {
-		o := Observation{Method: c.r.Method, Template: c.template(), Status: c.status, Code: code, Duration: c.duration()}
+		o := Observation{Method: c.Request.Method, Template: c.template(), Status: c.Status, Code: code, Duration: c.duration()}
 		if code == fault.Internal && c.left(err) {
 			o.Status, o.Code = statusLeft, "" // nothing failed, and nobody reads the response
 		}
 		c.s.o.Observe(o)
 	}
 	if ce := c.s.log.Check(zap.DebugLevel, "request"); ce != nil {
-		ce.Write(zap.String("method", c.r.Method), zap.String("route", c.template()), zap.Int("status", c.status),
-			zap.Duration("duration", c.duration()), zap.String("correlation_id", c.correlationID))
+		ce.Write(zap.String("method", c.Request.Method), zap.String("route", c.template()), zap.Int("status", c.Status),
+			zap.Duration("duration", c.duration()), zap.String("correlation_id", c.CorrelationID))
 	}
 }
 
@@ -53,15 +54,15 @@ const statusLeft = 499
 
 // left reports whether err only means that the caller has disconnected.
 func (c *call) left(err error) bool {
-	return errors.Is(err, context.Canceled) && c.r.Context().Err() != nil
+	return errors.Is(err, context.Canceled) && c.Request.Context().Err() != nil
 }
 
 // duration returns how long the caller waited for the response; for a stream, until it began.
 func (c *call) duration() time.Duration {
-	if c.took > 0 {
-		return c.took
+	if c.Took > 0 {
+		return c.Took
 	}
-	return time.Since(c.start)
+	return time.Since(c.Start)
 }
 
 func (c *call) template() string {
@@ -71,16 +72,13 @@ func (c *call) template() string {
 	return c.route.Template
 }
 
-// maxReason is the maximum length of a recorded reason for a refusal, in bytes.
-const maxReason = 256
-
 // hiddenReason returns why a peer is refused if the response doesn't say so: what is wrong with its forward token, or where the loop
 // is.
 func (c *call) hiddenReason(f *fault.Error) string {
-	if c.peer == nil || f.Err == nil || f.Code != fault.Unauthorized && f.Code != fault.LoopDetected {
+	if c.Peer == nil || f.Err == nil || f.Code != fault.Unauthorized && f.Code != fault.LoopDetected {
 		return ""
 	}
-	return truncate.Text(f.Err.Error(), maxReason)
+	return truncate.Text(f.Err.Error(), federation.MaxReason)
 }
 
 // refused records refusals in the audit: those that concern identity, rights and limits, but not malformed requests.
@@ -94,30 +92,30 @@ func (c *call) refused(f *fault.Error, forward map[string]any) {
 			return
 		}
 	}
-	expected := code == fault.NotFound && inprocess.IsProbe(c.r.Context())
-	if expected || c.audited || c.s.o.Denials == nil || c.route == nil {
+	expected := code == fault.NotFound && inprocess.IsProbe(c.Request.Context())
+	if expected || c.Audited || c.s.o.Denials == nil || c.route == nil {
 		return
 	}
 	rec := audit.Record{
-		Principal: "anonymous", Action: "http." + strings.ToLower(c.r.Method), Resource: c.route.Template, Outcome: string(code),
-		CorrelationID: c.correlationID, Details: map[string]any{"source": c.sourceIP()},
+		Principal: "anonymous", Action: "http." + strings.ToLower(c.Request.Method), Resource: c.route.Template, Outcome: string(code),
+		CorrelationID: c.CorrelationID, Details: map[string]any{"source": c.SourceIP()},
 	}
 	maps.Copy(rec.Details, forward)
-	if c.auth != nil {
-		rec.TenantID, rec.Principal = c.auth.TenantID, c.auth.Principal.ID
+	if c.Auth != nil {
+		rec.TenantID, rec.Principal = c.Auth.TenantID, c.Auth.Principal.ID
 	}
 	if why := c.hiddenReason(f); why != "" {
 		rec.Details["reason"] = why
-		if left, ok := c.s.refusals.Allow(c.peer.id.String() + " " + why); ok {
+		if left, ok := c.s.refusals.Allow(c.Peer.ID.String() + " " + why); ok {
 			c.s.log.Warn("peer request rejected",
-				zap.String("peer", c.peer.id.String()), zap.String("route", c.route.Template), zap.String("code", string(code)),
-				zap.String("reason", why), zap.Int("left_out", left), zap.String("correlation_id", c.correlationID))
+				zap.String("peer", c.Peer.ID.String()), zap.String("route", c.route.Template), zap.String("code", string(code)),
+				zap.String("reason", why), zap.Int("left_out", left), zap.String("correlation_id", c.CorrelationID))
 		}
 	}
-	if c.peer != nil {
-		rec.Peer = c.peer.id.TrustDomain
-		if c.auth == nil {
-			rec.Principal = c.peer.id.String()
+	if c.Peer != nil {
+		rec.Peer = c.Peer.ID.TrustDomain
+		if c.Auth == nil {
+			rec.Principal = c.Peer.ID.String()
 		}
 	}
 	c.s.o.Denials.Refused(rec)

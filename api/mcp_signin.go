@@ -12,7 +12,7 @@ type partOfMCP struct{}
 
 // viaMCP reports whether the call is a request to /mcp, or one of its inner requests.
 func (c *call) viaMCP() bool {
-	return c.served.Template == "/mcp" || c.ctx().Value(partOfMCP{}) != nil
+	return c.Route.Template == "/mcp" || c.Context().Value(partOfMCP{}) != nil
 }
 
 // innerContext returns ctx for a request that is made as a part of the call.
@@ -28,12 +28,12 @@ func (c *call) innerContext(ctx context.Context) context.Context {
 
 // mcpMetadata tells MCP clients where to sign in. It reads this node's memory only.
 func (c *call) mcpMetadata() error {
-	r := c.s.o.Issuers.MCPResource(c.r.Host)
+	r := c.s.o.Issuers.MCPResource(c.Request.Host)
 	if r == nil {
 		return fault.New(fault.NotFound, "MCP sign-in is not configured; send an API key, or ask the operator to set an issuer's mcp.url.")
 	}
-	c.outHeaders()
-	r.ServeMetadata(c.recordingWriter(), c.r)
+	c.SetStandardHeaders()
+	r.ServeMetadata(c.RecordingWriter(), c.Request)
 	return nil
 }
 
@@ -41,7 +41,7 @@ func (c *call) mcpMetadata() error {
 func (c *call) challenge() string {
 	const bearer = `Bearer realm="agentos"`
 	if c.viaMCP() {
-		if r := c.s.o.Issuers.MCPResource(c.r.Host); r != nil {
+		if r := c.s.o.Issuers.MCPResource(c.Request.Host); r != nil {
 			return bearer + ", " + r.ChallengeParams()
 		}
 	}

@@ -128,9 +128,9 @@ func (c *call) readPage() error {
 	if err != nil {
 		return err
 	}
-	p := pages[c.path]
+	p := pages[c.Path]
 	if p == nil {
-		c.audited = true // nobody was denied anything
+		c.Audited = true // nobody was denied anything
 		return fault.New(fault.NotFound, "There is no such path.")
 	}
 	whole, err := p.load()
@@ -138,12 +138,12 @@ func (c *call) readPage() error {
 		return err
 	}
 	body, etag := whole.text, `"`+whole.etag+`"`
-	packed := p.gzip != nil && acceptsGzip(c.r.Header.Values("Accept-Encoding"))
+	packed := p.gzip != nil && acceptsGzip(c.Request.Header.Values("Accept-Encoding"))
 	if packed {
 		body, etag = p.gzip, `"`+whole.etag+`-gzip"`
 	}
-	c.outHeaders()
-	h := c.w.Header()
+	c.SetStandardHeaders()
+	h := c.Writer.Header()
 	h.Set("Cache-Control", "no-cache") // may be cached, but has to be revalidated by its ETag
 	h.Set("ETag", etag)
 	h.Set("Referrer-Policy", "no-referrer")
@@ -151,20 +151,20 @@ func (c *call) readPage() error {
 	if p.gzip != nil {
 		h.Set("Vary", "Accept-Encoding")
 	}
-	if c.notModified(etag) {
+	if c.NotModified(etag) {
 		return nil
 	}
 	if packed {
 		h.Set("Content-Encoding", "gzip")
 	}
-	return c.write(http.StatusOK, p.kind, body)
+	return c.WriteBody(http.StatusOK, p.kind, body)
 }
 
 // toDocs redirects to /docs/, the only path of the page, because its files are below that path.
 func (c *call) toDocs() error {
-	c.outHeaders()
-	c.w.Header().Set("Location", "docs/") // relative, so that it also works behind a path prefix
-	return c.write(http.StatusPermanentRedirect, "text/plain; charset=utf-8", []byte("The page is at docs/.\n"))
+	c.SetStandardHeaders()
+	c.Writer.Header().Set("Location", "docs/") // relative, so that it also works behind a path prefix
+	return c.WriteBody(http.StatusPermanentRedirect, "text/plain; charset=utf-8", []byte("The page is at docs/.\n"))
 }
 
 // acceptsGzip reports whether this Accept-Encoding header allows gzip (RFC 9110, section 12.5.3).
@@ -182,16 +182,4 @@ func acceptsGzip(accept []string) bool {
 		}
 	}
 	return any
-}
-
-// notModified responds with 304 if the client has what etag stands for already (RFC 9110, section 13.1.2).
-func (c *call) notModified(etag string) bool {
-	for _, tag := range commaList(c.r.Header.Values("If-None-Match")) {
-		if tag == "*" || strings.TrimPrefix(tag, "W/") == etag {
-			c.wrote, c.status = true, http.StatusNotModified
-			c.w.WriteHeader(http.StatusNotModified)
-			return true
-		}
-	}
-	return false
 }

@@ -42,16 +42,16 @@ func (c *call) checkOperation(fromPeer bool) error {
 	if !isOwn || fromPeer {
 		return nil
 	}
-	c.strict = true
+	c.Strict = true
 
-	for _, name := range slices.Sorted(maps.Keys(c.query)) {
+	for _, name := range slices.Sorted(maps.Keys(c.Query)) {
 		ofEveryRead := name == "consistency" && c.route.Method == http.MethodGet
 		if !ofEveryRead && !slices.Contains(o.parameters, name) {
 			return strictjson.UnknownName("query parameter", name, o.parameters)
 		}
 	}
 
-	if o.takesBody || c.r.ContentLength == 0 {
+	if o.takesBody || c.Request.ContentLength == 0 {
 		return nil
 	}
 	return c.refuseFields()
@@ -59,18 +59,18 @@ func (c *call) checkOperation(fromPeer bool) error {
 
 // refuseFields reads the body of an operation that takes none. An empty body passes, whatever its type.
 func (c *call) refuseFields() error {
-	from, err := c.openBody()
+	from, err := c.OpenBody()
 	if err != nil {
 		return err
 	}
-	raw, err := c.readAll(from, c.r.ContentLength)
+	raw, err := c.ReadAll(from, c.Request.ContentLength)
 	if err != nil {
 		return err
 	}
-	from.received()
+	from.Received()
 
 	if text := string(bytes.TrimSpace(raw)); text == "" || text == "null" {
 		return nil
 	}
-	return c.decode(raw, new(struct{}))
+	return c.Decode(raw, new(struct{}))
 }

@@ -23,8 +23,8 @@ func (s *Server) RemoveOwnership(r Route, principalID string) (err error) {
 	routes := slices.Clone(s.routes)
 	i := slices.IndexFunc(routes, func(o Route) bool { return o.Method == r.Method && o.Template == r.Template })
 	routes[i].Members, routes[i].serve = ownership.Filtered, func(c *call) error {
-		if auth := *c.auth; auth.Principal.ID == principalID {
-			auth.Roles, c.auth = nil, &auth
+		if auth := *c.Auth; auth.Principal.ID == principalID {
+			auth.Roles, c.Auth = nil, &auth
 		}
 		return r.serve(c)
 	}

@@ -29,9 +29,11 @@ import (
 	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/toolauth"
-	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/api/internal/offerhealth"
+	"github.com/nexixai/agentos/api/internal/models"
+	"github.com/nexixai/agentos/api/internal/peerings"
+	"github.com/nexixai/agentos/api/internal/request"
+	"github.com/nexixai/agentos/api/internal/runs"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
@@ -48,7 +50,6 @@ import (
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
-	"github.com/nexixai/agentos/peer/refusal"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -60,11 +61,10 @@ import (
 )
 
 const (
-	defaultBody = 1 << 20
-	modelBody   = 32 << 20
-	maxHeader   = 64 << 10
+	modelBody = 32 << 20
+	maxHeader = 64 << 10
 	// StackBPrefix is a second path prefix for the whole API, so that both stacks can be served under separate names.
-	StackBPrefix = "/stack-b"
+	StackBPrefix = request.StackBPrefix
 )
 
 // Options are the services behind the API. All of them are required unless noted otherwise.
@@ -116,7 +116,7 @@ type Options struct {
 	// Routes stores the tenants' rules for placing runs, Placement applies them.
 	Routes    *placement.Routes
 	Placement *placement.Placer
-	Peers     Peers
+	Peers     peerings.Peers
 	Checks    Checks
 	// Introductions lets organisations find each other through a common partner.
 	Introductions *introduction.Service
@@ -130,15 +130,15 @@ type Options struct {
 	// Executor accepts runs that other organisations forward.
 	Executor *forward.Executor
 	// OpenAI converts requests and responses in OpenAI's wire format.
-	OpenAI OpenAI
+	OpenAI models.OpenAI
 	// Anthropic converts requests and responses in Anthropic's Messages format.
-	Anthropic Anthropic
+	Anthropic models.Anthropic
 	// Responses serves OpenAI's Responses API.
-	Responses Responses
+	Responses models.Responses
 	// A2A speaks the Agent2Agent protocol.
-	A2A A2A
+	A2A runs.A2A
 	// MCP serves agents as tools of the Model Context Protocol.
-	MCP MCP
+	MCP runs.MCP
 	// BackendOutcomes returns the results of each member's last model calls, by stack id and backend. With
 	// thorough, they include single models, and members try again the backends that they couldn't reach. It may be nil.
 	BackendOutcomes func(ctx context.Context, thorough bool) map[string]map[string]route.Outcome
@@ -186,20 +186,6 @@ type Options struct {
 // DefaultBodyMemory is enough for eight bodies of the maximum size, six of them from one tenant.
 const DefaultBodyMemory = 8 * modelBody
 
-// About is a node's description of itself.
-type About struct {
-	Version, Commit, BuiltAt      string
-	StackID, Organization, Region string
-	TrustDomain, ClusterID, Mode  string
-	StoreEpoch                    string
-	APIURL, FederationURL         string
-	MaxConcurrentRuns             int
-	MaxEventStreams               int // lowers the limit of 16,384; 0 doesn't
-	Capabilities                  func() map[string]bool
-	Backends                      []string
-	Tiers                         []string
-}
-
 // Observation is one answered request, for metrics.
 type Observation struct {
 	Method, Template string
@@ -219,25 +205,20 @@ type Server struct {
 	// joining serves nodes that aren't cluster members yet.
 	joining *router
 	// socket serves who owns the node's data directory.
-	socket   *router
-	joins    Joins
+	socket *router
+	routes []Route
+	pages  func() (map[string]*page, error) // by path; loaded on first use
+
+	node     request.Node
+	services handlerServices
+	fetches  *request.StreamRegistry // of tool workers
+
 	guard    ownership.Guard
 	reads    trust.ForwardTokenCache
-	routes   []Route
-	pages    func() (map[string]*page, error) // by path; loaded on first use
-	streams  *streamRegistry
-	fetches  *streamRegistry // of tool workers
-	uploads  trigger.Uploads // of events
 	refusals *zaplog.Limiter // limits the log lines about peers that are refused without a reason in the response
 
-	refusedRuns refusal.Limiter
-	offerHealth *offerhealth.Judge
-	probes      recentProbes
-	draining    atomic.Bool
-	waitsEnded  atomic.Bool
-
-	largeBodies  bodyPool // Options.BodyMemory
-	mediumBodies bodyPool // Options.MediumBodyMemory
+	draining   atomic.Bool
+	waitsEnded atomic.Bool
 
 	refuseAll func() error // see WaitingOptions.RefuseAll
 }
@@ -257,13 +238,7 @@ func New(o Options) (*Server, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{
-		o: o, log: o.Logger, joins: o.Cluster, streams: newStreamRegistry(o.About.maxStreams()), fetches: newStreamRegistry(o.About.maxFetches()),
-		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
-		guard:       ownership.Guard{ownership.Run: o.RunQueries, ownership.File: o.Files, ownership.Response: o.Responses},
-		largeBodies: bodyPool{limit: o.BodyMemory}, mediumBodies: bodyPool{limit: o.MediumBodyMemory},
-	}
-	s.offerHealth = s.newOfferJudge()
+	s := newServer(o, o.Cluster)
 
 	var err error
 	s.routes = apiRoutes
@@ -290,6 +265,23 @@ func New(o Options) (*Server, error) {
 	}
 	s.joining, err = newRouter(joinRoutes)
 	return s, err
+}
+
+// newServer returns a Server without routes.
+func newServer(o Options, joins Joins) *Server {
+	s := &Server{
+		o: o, log: o.Logger, pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
+		fetches: request.NewStreamRegistry(o.About.maxFetches()),
+		guard:   ownership.Guard{ownership.Run: o.RunQueries, ownership.File: o.Files, ownership.Response: o.Responses},
+		node: request.Node{
+			Store: o.Store, Tenants: o.Tenants, Behind: o.Behind, Log: o.Logger,
+			Streams:      request.NewStreamRegistry(o.About.maxStreams()),
+			LargeBodies:  request.BodyPool{Limit: o.BodyMemory},
+			MediumBodies: request.BodyPool{Limit: o.MediumBodyMemory},
+		},
+	}
+	s.connect(joins)
+	return s
 }
 
 // validate returns an error that names a missing service, so that it's noticed at startup and not by the first request that needs
@@ -337,8 +329,8 @@ func (s *Server) Refuse() { s.draining.Store(true) }
 // streams have ended, or when ctx ends. Tool workers that wait for calls are sent to other nodes.
 func (s *Server) Drain(ctx context.Context) {
 	s.Refuse()
-	s.fetches.drain(ctx)
-	s.streams.drain(ctx)
+	s.fetches.Drain(ctx)
+	s.node.Streams.Drain(ctx)
 }
 
 // EndWaits cuts the calls of agents as models whose runs are unfinished, because no node is left that
@@ -346,4 +338,10 @@ func (s *Server) Drain(ctx context.Context) {
 func (s *Server) EndWaits() { s.waitsEnded.Store(true) }
 
 // Streams returns the number of open event streams.
-func (s *Server) Streams() int { return s.streams.len() }
+func (s *Server) Streams() int { return s.node.Streams.Len() }
+
+// ReserveBody reserves n bytes for a tenant's request that another handler of this node reads, such as a
+// form of the console, but at most half of the tenant's share. The caller releases them once it has responded.
+func (s *Server) ReserveBody(tenantID string, n int64) (release func(), err error) {
+	return s.node.ReserveBody(tenantID, n)
+}

@@ -3,19 +3,20 @@ package api
 import (
 	"net/http"
 
-	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/api/internal/admin"
+	"github.com/nexixai/agentos/api/internal/joining"
 	"github.com/nexixai/agentos/peer/cluster"
 )
 
 // socketRoutes are the routes that only the socket in the node's data directory serves. Whoever can open it owns the store, so that a
 // credential would prove nothing more.
 var socketRoutes = []Route{
-	{Method: "POST", Template: "/v1/admin:recover", Open: true, wait: never, serve: (*call).recoverAdmin},
+	{Method: "POST", Template: "/v1/admin:recover", Open: true, wait: never, serve: by(admin.Handler.RecoverAdmin)},
 	{
 		Method: "POST", Template: cluster.CreateSetupPath, Open: true, MaxBody: cluster.MaxCreateSetupBody, wait: never,
-		serve: (*call).createSetup,
+		serve: by(joining.Handler.CreateSetup),
 	},
-	{Method: "POST", Template: cluster.RekeyPath, Open: true, wait: never, serve: (*call).rekey},
+	{Method: "POST", Template: cluster.RekeyPath, Open: true, wait: never, serve: by(admin.Handler.Rekey)},
 }
 
 // SocketHandler serves the socket in the node's data directory: what needs no credential elsewhere, the state of the cluster, the
@@ -33,20 +34,5 @@ func (s *Server) readableAtSocket() (out []Route) {
 	return out
 }
 
-// showsCluster reports whether r returns the state of the cluster, which operators need when nothing else works.
-func (r *Route) showsCluster() bool { return r.Method == "GET" && r.Template == "/v1/admin/cluster" }
-
-// recoverAdmin issues a platform administrator's key; its secret is only returned once.
-func (c *call) recoverAdmin() error {
-	var in struct {
-		RevokeOthers bool `json:"revoke_others"`
-	}
-	if err := c.optionalBody(&in); err != nil {
-		return err
-	}
-	if c.s.o.Recover == nil {
-		return fault.New(fault.NotFound, "There is no such path.")
-	}
-	r, index, err := c.s.o.Recover(c.ctx(), c.correlationID, in.RevokeOthers)
-	return c.result(index, err, http.StatusCreated, member{"", r})
-}
+// listsSecrets reports whether r lists the secrets, which operators need after they have revoked all keys.
+func (r *Route) listsSecrets() bool { return r.Method == "GET" && r.Template == secretsPath }

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+
+	"github.com/nexixai/agentos/api/internal/request"
 )
 
 // unsupportedRoutes match the requests for those of OpenAI's routes that its clients use beside Responses.
@@ -35,7 +37,7 @@ func unsupportedRoute(method, path string) string {
 }
 
 // a2aBase matches the base URL of a public card, which clients mistake for the endpoint.
-var a2aBase = regexp.MustCompile(`^/a2a/[\w.-]{1,128}/([\w.-]{1,128}(?:` + wholeVerb + `)?)/?$`)
+var a2aBase = regexp.MustCompile(`^/a2a/[\w.-]{1,128}/([\w.-]{1,128}(?:` + request.WholeVerb + `)?)/?$`)
 
 // meantPath returns a sentence that names the path which a client with a wrong base URL has meant, or "".
 func (rt *router) meantPath(method, path string) string {

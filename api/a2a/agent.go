@@ -5,16 +5,16 @@ import (
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/internal/runs"
 	"github.com/nexixai/agentos/api/runwatch"
 	"github.com/nexixai/agentos/internal/sse"
 )
 
-// Protocol implements api.A2A.
+// Protocol implements runs.A2A.
 type Protocol struct{}
 
-var _ api.A2A = Protocol{}
+var _ runs.A2A = Protocol{}
 
 // response is a response of JSON-RPC 2.0.
 type response struct {
@@ -26,7 +26,7 @@ type response struct {
 
 // request is one request being answered.
 type request struct {
-	*api.A2ARequest
+	*runs.A2ARequest
 	api     *client.Client
 	version version
 	id      json.RawMessage
@@ -35,18 +35,18 @@ type request struct {
 	historyLength int
 }
 
-// Answer implements api.A2A.
-func (Protocol) Answer(ctx context.Context, r *api.A2ARequest) *api.A2AAnswer {
+// Answer implements runs.A2A.
+func (Protocol) Answer(ctx context.Context, r *runs.A2ARequest) *runs.A2AAnswer {
 	q := &request{A2ARequest: r, version: versionOf(r.Version), id: json.RawMessage("null")}
 	err := q.check()
 	var result any
 	if err == nil {
 		var events follow
 		if result, events, err = q.serve(ctx); err == nil && events != nil {
-			return &api.A2AAnswer{Stream: q.stream(events)}
+			return &runs.A2AAnswer{Stream: q.stream(events)}
 		}
 	}
-	answer := &api.A2AAnswer{}
+	answer := &runs.A2AAnswer{}
 	out := response{JSONRPC: "2.0", ID: q.id, Result: result}
 	if err != nil {
 		out.Result = nil
@@ -61,7 +61,7 @@ func (Protocol) Answer(ctx context.Context, r *api.A2ARequest) *api.A2AAnswer {
 	return answer
 }
 
-// Acts implements api.A2A.
+// Acts implements runs.A2A.
 func (Protocol) Acts(method string) bool {
 	if current, ok := formerMethods[method]; ok {
 		method = current

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/runs"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -74,7 +74,7 @@ func errorOf(err error) (*rpcError, time.Duration) {
 	case fault.Internal:
 		code = internalError
 	}
-	if malformed, ok := errors.AsType[*api.RPCError](err); ok {
+	if malformed, ok := errors.AsType[*runs.RPCError](err); ok {
 		code = malformed.Code
 	}
 	info.Metadata = map[string]string{"code": string(f.Code)}

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent/run/query"
-	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/a2a"
+	"github.com/nexixai/agentos/api/internal/runs"
 )
 
 // node answers the calls of /v1: each run waits for an answer until it gets one.
@@ -54,8 +54,8 @@ func FuzzProtocol(f *testing.F) {
 		if id != "" && !json.Valid([]byte(id)) || params != "" && !json.Valid([]byte(params)) {
 			return // the API reads the body, and refuses these
 		}
-		answer := a2a.Protocol{}.Answer(t.Context(), &api.A2ARequest{
-			RPCRequest: api.RPCRequest{JSONRPC: "2.0", ID: json.RawMessage(strings.TrimSpace(id)), Method: method, Params: json.RawMessage(params)},
+		answer := a2a.Protocol{}.Answer(t.Context(), &runs.A2ARequest{
+			RPCRequest: runs.RPCRequest{JSONRPC: "2.0", ID: json.RawMessage(strings.TrimSpace(id)), Method: method, Params: json.RawMessage(params)},
 			Briefs: func(context.Context, query.Filter, int) ([]query.Brief, error) {
 				return []query.Brief{{ID: "run_a"}}, nil
 			},

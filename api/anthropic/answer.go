@@ -3,7 +3,7 @@ package anthropic
 import (
 	"encoding/json"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/turns"
@@ -97,12 +97,12 @@ type extras struct {
 	CorrelationID string              `json:"correlation_id"`
 }
 
-func extrasOf(r *model.ChatResult, a api.AnswerInfo) *extras {
+func extrasOf(r *model.ChatResult, a models.AnswerInfo) *extras {
 	return &extras{r.PolicyOutcome, r.Route, r.LatencyMS, a.TenantID, a.CorrelationID}
 }
 
-// Whole implements api.Exchange.
-func (x *exchange) Whole(r *model.ChatResult, a api.AnswerInfo) []byte {
+// Whole implements models.Exchange.
+func (x *exchange) Whole(r *model.ChatResult, a models.AnswerInfo) []byte {
 	m, content, state := &r.Message, []any{}, r.ReturnableState()
 	if x.showThinking && m.Reasoning != "" {
 		content, state = append(content, thinkingBlock{"thinking", m.Reasoning, signatureOf(state)}), nil

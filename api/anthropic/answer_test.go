@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -23,20 +23,20 @@ type block struct {
 	Input     json.RawMessage `json:"input,omitempty"`
 }
 
-func whole(t *testing.T, x api.Exchange, r *model.ChatResult) []block {
+func whole(t *testing.T, x models.Exchange, r *model.ChatResult) []block {
 	t.Helper()
 	var m struct{ Content []block }
-	if err := json.Unmarshal(x.Whole(r, api.AnswerInfo{}), &m); err != nil {
+	if err := json.Unmarshal(x.Whole(r, models.AnswerInfo{}), &m); err != nil {
 		t.Fatal(err)
 	}
 	return m.Content
 }
 
 // streamed assembles the blocks of a stream, and fails if they overlap or stay open.
-func streamed(t *testing.T, x api.Exchange, r *model.ChatResult) (blocks []block) {
+func streamed(t *testing.T, x models.Exchange, r *model.ChatResult) (blocks []block) {
 	t.Helper()
-	events := string(x.First(api.AnswerInfo{})) + string(x.Delta(model.Delta{Reasoning: r.Message.Reasoning})) +
-		string(x.KeepAlive()) + string(x.Delta(model.Delta{Text: r.Message.Content})) + string(x.Last(r, api.AnswerInfo{}))
+	events := string(x.First(models.AnswerInfo{})) + string(x.Delta(model.Delta{Reasoning: r.Message.Reasoning})) +
+		string(x.KeepAlive()) + string(x.Delta(model.Delta{Text: r.Message.Content})) + string(x.Last(r, models.AnswerInfo{}))
 	stopped := 0
 	for frame := range strings.SplitSeq(strings.TrimSuffix(events, "\n\n"), "\n\n") {
 		var e struct {
@@ -110,7 +110,7 @@ func TestAnswer_VendorState(t *testing.T) {
 		check(streamed(t, mustDecode(t, c.request), r), c.streamed)
 
 		r.PolicyOutcome.Redactions = []model.Redaction{{Path: "output.message.reasoning_content"}}
-		for _, encoder := range []func(*testing.T, api.Exchange, *model.ChatResult) []block{whole, streamed} {
+		for _, encoder := range []func(*testing.T, models.Exchange, *model.ChatResult) []block{whole, streamed} {
 			if m := returned(t, encoder(t, mustDecode(t, c.request), r)); m.Vendor != nil && m.Vendor.Dialect == "any" {
 				t.Errorf("the client got the state of a redacted answer: %s", m.Vendor.Data)
 			}
@@ -129,7 +129,7 @@ func TestAnswer_StopAndUsage(t *testing.T) {
 			Usage: model.Usage{InputTokens: 100, CachedInputTokens: 80, CacheWriteTokens: 15, OutputTokens: 7},
 		},
 	} {
-		if got := mustDecode(t, hello).Whole(&r, api.AnswerInfo{}); !strings.Contains(string(got), want) {
+		if got := mustDecode(t, hello).Whole(&r, models.AnswerInfo{}); !strings.Contains(string(got), want) {
 			t.Errorf("%s lacks %s", got, want)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/internal/draft"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
@@ -20,14 +20,14 @@ const (
 	minThinkingBudget = 1024
 )
 
-// Dialect implements api.Anthropic.
+// Dialect implements models.Anthropic.
 type Dialect struct{}
 
-// Messages implements api.Anthropic.
-func (Dialect) Messages(body *strictjson.Object) (api.Exchange, error) { return decode(body, true) }
+// Messages implements models.Anthropic.
+func (Dialect) Messages(body *strictjson.Object) (models.Exchange, error) { return decode(body, true) }
 
-// Count implements api.Anthropic.
-func (Dialect) Count(body *strictjson.Object) (api.Exchange, error) { return decode(body, false) }
+// Count implements models.Anthropic.
+func (Dialect) Count(body *strictjson.Object) (models.Exchange, error) { return decode(body, false) }
 
 // exchange is a decoded request, and the encoder of its response.
 type exchange struct {
@@ -48,13 +48,13 @@ type exchange struct {
 	carried bool
 }
 
-// Request implements api.Exchange.
+// Request implements models.Exchange.
 func (x *exchange) Request() *model.ChatRequest { return &x.req }
 
-// Ignored implements api.Exchange.
+// Ignored implements models.Exchange.
 func (x *exchange) Ignored() []string { return x.ignored }
 
-// FieldName implements api.Exchange.
+// FieldName implements models.Exchange.
 func (*exchange) FieldName(parameter string) string {
 	switch parameter {
 	case "reasoning_effort":
@@ -67,10 +67,10 @@ func (*exchange) FieldName(parameter string) string {
 	return parameter
 }
 
-// Streams implements api.Exchange.
+// Streams implements models.Exchange.
 func (x *exchange) Streams() bool { return x.stream }
 
-func decode(o *strictjson.Object, needsMaxTokens bool) (api.Exchange, error) {
+func decode(o *strictjson.Object, needsMaxTokens bool) (models.Exchange, error) {
 	if o.Kind("thread") != 0 { // first: a request that continues a thread lacks other members
 		return nil, threadError()
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/anthropic"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
@@ -35,11 +35,11 @@ func body(members string) string { return `{"model":"m","max_tokens":9,` + membe
 
 func userBlock(block string) string { return `"messages":[{"role":"user","content":[` + block + `]}]` }
 
-func decode(text string) (api.Exchange, error) {
+func decode(text string) (models.Exchange, error) {
 	return anthropic.Dialect{}.Messages(strictjson.Read([]byte(text)))
 }
 
-func mustDecode(tb testing.TB, members string) api.Exchange {
+func mustDecode(tb testing.TB, members string) models.Exchange {
 	tb.Helper()
 	x, err := decode(body(members))
 	if err != nil {

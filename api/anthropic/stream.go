@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
+	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
@@ -16,9 +17,9 @@ import (
 // bytesPerToken estimates the input of a stream that begins before the model's answer does.
 const bytesPerToken = 4
 
-// First implements api.Exchange. The message has the requested name of the model, and counts of the
+// First implements models.Exchange. The message has the requested name of the model, and counts of the
 // input that may be estimates. message_delta has the route and the final counts.
-func (x *exchange) First(a api.AnswerInfo) []byte {
+func (x *exchange) First(a models.AnswerInfo) []byte {
 	const name = "message_start"
 	var counts usage
 	if a.Input != nil {
@@ -37,7 +38,7 @@ func (x *exchange) First(a api.AnswerInfo) []byte {
 	}{name, message{ID: a.ID, Type: "message", Role: "assistant", Model: x.req.ModelRef, Content: []any{}, Usage: counts}})
 }
 
-// Delta implements api.Exchange. Tool calls that aren't early wait for the end, because the vendor's state precedes them.
+// Delta implements models.Exchange. Tool calls that aren't early wait for the end, because the vendor's state precedes them.
 func (x *exchange) Delta(d model.Delta) []byte {
 	w := &x.blocks
 	if d.Reasoning != "" && x.showThinking {
@@ -80,16 +81,16 @@ func (x *exchange) beginCall(id, name string) {
 	x.calls++
 }
 
-// KeepAlive implements api.Exchange.
+// KeepAlive implements models.Exchange.
 func (*exchange) KeepAlive() []byte { return []byte("event: ping\ndata: {\"type\":\"ping\"}\n\n") }
 
-// Last implements api.Exchange: the vendor's state, the tool calls, the stop reason and the usage.
-func (x *exchange) Last(r *model.ChatResult, a api.AnswerInfo) []byte {
+// Last implements models.Exchange: the vendor's state, the tool calls, the stop reason and the usage.
+func (x *exchange) Last(r *model.ChatResult, a models.AnswerInfo) []byte {
 	w := &x.blocks
 	calls := r.Message.ToolCalls
 	if r.FinishReason == "tool_calls" && slices.ContainsFunc(calls[:min(x.calls, len(calls))], malformed) {
 		// Libraries would make the call with as much of the arguments as they can parse.
-		return x.Failed(api.Failure{
+		return x.Failed(reply.Failure{
 			Code: fault.Unavailable, Retryable: true, Message: "The model returned a tool call with invalid JSON arguments; " +
 				"retry the request.",
 		}, a)
@@ -118,8 +119,8 @@ func (x *exchange) Last(r *model.ChatResult, a api.AnswerInfo) []byte {
 
 func malformed(call model.ToolCall) bool { return !rawjson.Valid(call.Arguments) }
 
-// Failed implements api.Exchange. The error is the last event: message_stop doesn't follow.
-func (*exchange) Failed(f api.Failure, a api.AnswerInfo) []byte {
+// Failed implements models.Exchange. The error is the last event: message_stop doesn't follow.
+func (*exchange) Failed(f reply.Failure, a models.AnswerInfo) []byte {
 	return appendEvent(nil, "error", f.ForAnthropic(a.CorrelationID))
 }
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/internal/runs"
 	"github.com/nexixai/agentos/api/runwatch"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -29,8 +29,8 @@ const (
 	cancelPause    = 200 * time.Millisecond
 )
 
-// Acts implements api.MCP.
-func (Protocol) Acts(m *api.RPCRequest) bool {
+// Acts implements runs.MCP.
+func (Protocol) Acts(m *runs.RPCRequest) bool {
 	if m.Method != "tools/call" {
 		return m.Method == "notifications/cancelled"
 	}

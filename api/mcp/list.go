@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/callable"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/mcp/server"
 )
@@ -79,7 +79,7 @@ func (t *tools) List(ctx context.Context, cursor string) (list []server.Tool, ne
 	return list, "", nil
 }
 
-func toolOf(name string, a *api.CallableAgent) server.Tool {
+func toolOf(name string, a *callable.Agent) server.Tool {
 	tool := server.Tool{
 		Name: name, Title: a.Name, Description: cmp.Or(a.Description, "Runs the agent "+cmp.Or(a.Name, a.ID)+"."),
 		InputSchema: inputSchema(a.InputSchema), OutputSchema: outputSchema(a.OutputSchema),
@@ -92,9 +92,9 @@ func toolOf(name string, a *api.CallableAgent) server.Tool {
 
 // agentsByName returns the callable agents by the names of their tools. If an id equals the derived
 // name of another agent, the tenant's own agent wins over a partner's, and then the one with that id.
-func (t *tools) agentsByName(ctx context.Context) (map[string]*api.CallableAgent, error) {
+func (t *tools) agentsByName(ctx context.Context) (map[string]*callable.Agent, error) {
 	list, err := t.Agents(ctx)
-	agents := make(map[string]*api.CallableAgent, len(list))
+	agents := make(map[string]*callable.Agent, len(list))
 	for i := range list {
 		a, name := &list[i], toolName(list[i].ID)
 		own, other := a.Organization == "", agents[name]
@@ -106,7 +106,7 @@ func (t *tools) agentsByName(ctx context.Context) (map[string]*api.CallableAgent
 }
 
 // agentNamed returns the agent of a tool.
-func (t *tools) agentNamed(ctx context.Context, name string) (*api.CallableAgent, error) {
+func (t *tools) agentNamed(ctx context.Context, name string) (*callable.Agent, error) {
 	if id.Valid(name) && toolName(name) == name { // the usual case needs no list
 		if a, err := t.OwnAgent(ctx, name); a != nil || err != nil {
 			return a, err

@@ -13,8 +13,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/internal/runs"
 	"github.com/nexixai/agentos/api/runwatch"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp/server"
@@ -23,14 +23,14 @@ import (
 const instructions = "Most tools here are agents, and each call starts a new run. If a result says that the run " +
 	"is unfinished, don't repeat the call: continue with " + waitTool + " or " + answerTool + "."
 
-// Protocol implements api.MCP.
+// Protocol implements runs.MCP.
 type Protocol struct {
 	// Version is the node's version, which clients are told.
 	Version string
 }
 
-// Serve implements api.MCP.
-func (p Protocol) Serve(w http.ResponseWriter, r *http.Request, q *api.MCPRequest) {
+// Serve implements runs.MCP.
+func (p Protocol) Serve(w http.ResponseWriter, r *http.Request, q *runs.MCPRequest) {
 	if q.Malformed != nil {
 		server.WriteError(w, http.StatusBadRequest, q.ID, q.Malformed.Code, describe(q.Malformed))
 		return
@@ -43,7 +43,7 @@ func (p Protocol) Serve(w http.ResponseWriter, r *http.Request, q *api.MCPReques
 
 // tools implements server.Tools for one request.
 type tools struct {
-	*api.MCPRequest
+	*runs.MCPRequest
 	api            *client.Client
 	deadline       time.Time // when a call stops waiting for its run
 	idempotencyKey string

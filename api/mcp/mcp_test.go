@@ -12,7 +12,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/callable"
+	"github.com/nexixai/agentos/api/internal/runs"
 	"github.com/nexixai/agentos/api/mcp"
 )
 
@@ -22,15 +23,15 @@ type listedTool struct {
 }
 
 // list returns the tools for agents, and the number of pages.
-func list(t *testing.T, agents ...api.CallableAgent) (tools []listedTool, pages int) {
+func list(t *testing.T, agents ...callable.Agent) (tools []listedTool, pages int) {
 	t.Helper()
 	for cursor := ""; pages == 0 || cursor != ""; pages++ {
 		rec := httptest.NewRecorder()
-		mcp.Protocol{}.Serve(rec, httptest.NewRequest("POST", "/mcp", nil), &api.MCPRequest{
-			RPCRequest: api.RPCRequest{
+		mcp.Protocol{}.Serve(rec, httptest.NewRequest("POST", "/mcp", nil), &runs.MCPRequest{
+			RPCRequest: runs.RPCRequest{
 				JSONRPC: "2.0", ID: []byte("1"), Method: "tools/list", Params: fmt.Appendf(nil, `{"cursor":%q}`, cursor),
 			},
-			Agents: func(context.Context) ([]api.CallableAgent, error) { return agents, nil },
+			Agents: func(context.Context) ([]callable.Agent, error) { return agents, nil },
 		})
 		var out struct {
 			Result struct {
@@ -49,7 +50,7 @@ func list(t *testing.T, agents ...api.CallableAgent) (tools []listedTool, pages 
 func toolWith(t *testing.T, schema string) listedTool {
 	t.Helper()
 	details := agent.Details{InputSchema: []byte(schema), OutputSchema: []byte(schema)}
-	tools, _ := list(t, api.CallableAgent{ID: "agt_a", Details: details})
+	tools, _ := list(t, callable.Agent{ID: "agt_a", Details: details})
 	return tools[0]
 }
 
@@ -133,15 +134,15 @@ func FuzzSchemas(f *testing.F) {
 // A long list has pages, and a partner can't take the name of one of the tenant's agents.
 func TestList(t *testing.T) {
 	t.Parallel()
-	own := api.CallableAgent{ID: "a.b", Details: agent.Details{Description: "own"}}
+	own := callable.Agent{ID: "a.b", Details: agent.Details{Description: "own"}}
 	tools, _ := list(t, own)
-	rival := api.CallableAgent{ID: tools[0].Name, Organization: "globex"}
-	for _, agents := range [][]api.CallableAgent{{own, rival}, {rival, own}} {
+	rival := callable.Agent{ID: tools[0].Name, Organization: "globex"}
+	for _, agents := range [][]callable.Agent{{own, rival}, {rival, own}} {
 		if tools, _ := list(t, agents...); len(tools) != 1 || tools[0].Description != "own" {
 			t.Errorf("the tools are %s", tools)
 		}
 	}
-	large := api.CallableAgent{ID: "a", Details: agent.Details{Description: strings.Repeat("x", 2<<20)}}
+	large := callable.Agent{ID: "a", Details: agent.Details{Description: strings.Repeat("x", 2<<20)}}
 	if tools, pages := list(t, large, own); len(tools) != 2 || pages != 2 {
 		t.Errorf("%d tools in %d pages", len(tools), pages)
 	}

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -26,7 +26,7 @@ func (w *refusingWriter) note(err error) {
 // WriteHeader implements http.ResponseWriter. The wrapped writer ignores all calls but the first.
 func (w *refusingWriter) WriteHeader(status int) {
 	if f := w.refusal.Load(); f != nil {
-		w.Header().Set("Retry-After", api.RetryAfter(f.RetryAfter))
+		w.Header().Set("Retry-After", reply.RetryAfter(f.RetryAfter))
 		status = http.StatusTooManyRequests
 	}
 	w.ResponseWriter.WriteHeader(status)

@@ -4,26 +4,27 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
+	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 	wire "github.com/nexixai/agentos/model/provider/openai"
 )
 
-// Dialect implements api.OpenAI.
+// Dialect implements models.OpenAI.
 type Dialect struct {
 	// Vocabulary reads tokens that clients send for embedding; without it, they are refused.
 	Vocabulary Vocabulary
 }
 
 var (
-	_ api.OpenAI   = Dialect{}
-	_ api.Exchange = (*Chat)(nil)
+	_ models.OpenAI   = Dialect{}
+	_ models.Exchange = (*Chat)(nil)
 )
 
-// Chat implements api.OpenAI.
-func (Dialect) Chat(body *strictjson.Object) (api.Exchange, error) {
+// Chat implements models.OpenAI.
+func (Dialect) Chat(body *strictjson.Object) (models.Exchange, error) {
 	c, err := ReadChat(body)
 	if err != nil {
 		return nil, err
@@ -31,8 +32,8 @@ func (Dialect) Chat(body *strictjson.Object) (api.Exchange, error) {
 	return c, nil
 }
 
-// Embeddings implements api.OpenAI.
-func (d Dialect) Embeddings(body *strictjson.Object, served func(modelRef string) string) (api.OpenAIEmbed, error) {
+// Embeddings implements models.OpenAI.
+func (d Dialect) Embeddings(body *strictjson.Object, served func(modelRef string) string) (models.OpenAIEmbed, error) {
 	e, err := ReadEmbed(body, d.Vocabulary.behind(served))
 	if err != nil {
 		return nil, err
@@ -49,7 +50,7 @@ type extras struct {
 	TenantID      string               `json:"tenant_id,omitempty"`
 }
 
-func newExtras(o model.PolicyOutcome, r model.RouteTaken, latencyMS int64, a api.AnswerInfo) extras {
+func newExtras(o model.PolicyOutcome, r model.RouteTaken, latencyMS int64, a models.AnswerInfo) extras {
 	return extras{PolicyOutcome: &o, Route: &r, LatencyMS: &latencyMS, CorrelationID: a.CorrelationID, TenantID: a.TenantID}
 }
 
@@ -124,8 +125,8 @@ type choice struct {
 	FinishReason string    `json:"finish_reason"`
 }
 
-// Whole implements api.Exchange.
-func (c *Chat) Whole(r *model.ChatResult, a api.AnswerInfo) []byte {
+// Whole implements models.Exchange.
+func (c *Chat) Whole(r *model.ChatResult, a models.AnswerInfo) []byte {
 	more, moreOfCalls := vendorFields(&r.Message, &r.PolicyOutcome)
 	m := message{Role: "assistant", Content: &r.Message.Content, Reasoning: r.Message.Reasoning, more: more}
 	for _, call := range r.Message.ToolCalls {
@@ -211,15 +212,15 @@ func (c *Chat) frame(choices []pieceChoice, u *usage, x extras) []byte {
 	return event(rawjson.MustMarshal(piece))
 }
 
-// First implements api.Exchange: the chunk with the role. The answering model isn't known yet, so the chunks contain the
+// First implements models.Exchange: the chunk with the role. The answering model isn't known yet, so the chunks contain the
 // requested name; the last one contains the route.
-func (c *Chat) First(a api.AnswerInfo) []byte {
+func (c *Chat) First(a models.AnswerInfo) []byte {
 	c.head = chunkHead{ID: a.ID, Object: "chat.completion.chunk", Created: a.Created.Unix(), Model: c.model}
 	empty := ""
 	return c.frame([]pieceChoice{{Delta: delta{Role: "assistant", Content: &empty}}}, nil, extras{})
 }
 
-// Delta implements api.Exchange. Tool calls that aren't early wait for the end: only then is it known what else clients have
+// Delta implements models.Exchange. Tool calls that aren't early wait for the end: only then is it known what else clients have
 // to return with them, and clients read that from a call's first piece.
 func (c *Chat) Delta(d model.Delta) []byte {
 	w := delta{Reasoning: d.Reasoning}
@@ -267,8 +268,8 @@ func (c *Chat) lateCalls(r *model.ChatResult) []byte {
 	return b
 }
 
-// Last implements api.Exchange: the tool calls, the finish reason, the usage if requested, and the end of the stream.
-func (c *Chat) Last(r *model.ChatResult, a api.AnswerInfo) []byte {
+// Last implements models.Exchange: the tool calls, the finish reason, the usage if requested, and the end of the stream.
+func (c *Chat) Last(r *model.ChatResult, a models.AnswerInfo) []byte {
 	reason := finish(r)
 	end := []pieceChoice{{FinishReason: &reason}}
 	x := newExtras(r.PolicyOutcome, r.Route, r.LatencyMS, a)
@@ -292,18 +293,18 @@ func event(data []byte) []byte {
 	return append(b, "\n\n"...)
 }
 
-// KeepAlive implements api.Exchange with a comment, which every reader of server-sent events skips.
+// KeepAlive implements models.Exchange with a comment, which every reader of server-sent events skips.
 func (*Chat) KeepAlive() []byte { return []byte(": keep-alive\n\n") }
 
-// Failed implements api.Exchange. The error ends the stream: "[DONE]" doesn't follow.
+// Failed implements models.Exchange. The error ends the stream: "[DONE]" doesn't follow.
 //
 // It is sent twice, because some clients see an error only in a frame without choices, and others skip
 // such frames. The AI SDK gets only the first: it reads on after an error, and would report the error
 // twice, or forget it in its finish reason.
-func (*Chat) Failed(f api.Failure, a api.AnswerInfo) []byte {
+func (*Chat) Failed(f reply.Failure, a models.AnswerInfo) []byte {
 	frame := struct {
 		CorrelationID string        `json:"correlation_id"`
-		Error         api.Failure   `json:"error"`
+		Error         reply.Failure `json:"error"`
 		Choices       []pieceChoice `json:"choices,omitempty"`
 	}{CorrelationID: a.CorrelationID, Error: f}
 

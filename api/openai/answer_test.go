@@ -9,11 +9,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/model"
 )
 
-var about = api.AnswerInfo{ID: "chatcmpl-1", Created: time.Unix(1700000000, 0), CorrelationID: "corr_1", TenantID: "tnt_a"}
+var about = models.AnswerInfo{ID: "chatcmpl-1", Created: time.Unix(1700000000, 0), CorrelationID: "corr_1", TenantID: "tnt_a"}
 
 var result = &model.ChatResult{
 	Message: model.Message{Role: "assistant", Content: "hi <b> & é"}, FinishReason: "stop", LatencyMS: 12,
@@ -24,7 +24,7 @@ var result = &model.ChatResult{
 
 const extra = `"policy_outcome":{"decision":"allowed","reasons":[],"redactions":[]},"route":{"backend":"builtin","model":"echo-1","node":"stk_a","fallback_used":false},"latency_ms":12,"correlation_id":"corr_1","tenant_id":"tnt_a"`
 
-func MustChat(tb testing.TB, fields string) api.Exchange {
+func MustChat(tb testing.TB, fields string) models.Exchange {
 	tb.Helper()
 	c, err := decodeChat([]byte(`{"model":"tier:fast","messages":[{"role":"user","content":"x"}]` + fields + `}`))
 	if err != nil {

@@ -3,7 +3,7 @@ package openai
 import (
 	"encoding/json"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
@@ -16,12 +16,12 @@ type Embed struct {
 	ignored []string
 }
 
-var _ api.OpenAIEmbed = (*Embed)(nil)
+var _ models.OpenAIEmbed = (*Embed)(nil)
 
 // Request returns the request in the gateway's form.
 func (e *Embed) Request() *model.EmbedRequest { return &e.req }
 
-// Ignored implements api.OpenAIEmbed.
+// Ignored implements models.OpenAIEmbed.
 func (e *Embed) Ignored() []string { return e.ignored }
 
 // Vocabulary returns the text that tokens stand for at a model, or an error if it doesn't know the model's vocabulary or a token.
@@ -125,13 +125,13 @@ type embedUsage struct {
 // numberSize is ample room for one number of a vector in JSON, in bytes.
 const numberSize = 16
 
-// Whole implements api.OpenAIEmbed.
-func (e *Embed) Whole(r *model.EmbedResult, a api.AnswerInfo) []byte {
+// Whole implements models.OpenAIEmbed.
+func (e *Embed) Whole(r *model.EmbedResult, a models.AnswerInfo) []byte {
 	data := make([]embedding, len(r.Vectors))
 	numbers := 0
 	for i, v := range r.Vectors {
 		numbers += len(v)
-		data[i] = embedding{Object: "embedding", Index: i, Embedding: api.EncodeVector(v, e.format)}
+		data[i] = embedding{Object: "embedding", Index: i, Embedding: models.EncodeVector(v, e.format)}
 	}
 
 	return rawjson.MustMarshalSized(numbers*numberSize, struct {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/api/responses"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -40,12 +40,12 @@ func TestRoundTrip(t *testing.T) {
 	}
 	returned := func(r *model.ChatResult, deltas ...model.Delta) model.Message {
 		x, _ := responses.DecodeWith([]byte(`{"model":"m","input":"x","stream":true}`), responsestore.Content{})
-		x.First(api.AnswerInfo{})
+		x.First(models.AnswerInfo{})
 		for _, d := range deltas {
 			x.Delta(d)
 		}
 		var response struct{ Output json.RawMessage }
-		if err := json.Unmarshal(x.Whole(r, api.AnswerInfo{}), &response); err != nil {
+		if err := json.Unmarshal(x.Whole(r, models.AnswerInfo{}), &response); err != nil {
 			t.Fatal(err)
 		}
 		x, err := responses.DecodeWith(fmt.Appendf(nil, `{"model":"m","input":%s}`, response.Output), responsestore.Content{})
@@ -90,7 +90,7 @@ func FuzzDecode(f *testing.F) {
 		for _, tool := range x.Request().Tools {
 			r.Message.ToolCalls = append(r.Message.ToolCalls, model.ToolCall{Name: tool.Name, Arguments: []byte(said)})
 		}
-		var info api.AnswerInfo
+		var info models.AnswerInfo
 		stream := bytes.Join([][]byte{x.First(info), x.Delta(model.Delta{Reasoning: said}), x.KeepAlive(), x.Last(r, info)}, nil)
 		for line := range bytes.Lines(stream) {
 			data, isData := bytes.CutPrefix(line, []byte("data: "))

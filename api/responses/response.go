@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
@@ -50,8 +50,8 @@ func resultOf(r *model.ChatResult) result {
 	return s
 }
 
-// Whole implements api.Exchange.
-func (x *exchange) Whole(r *model.ChatResult, _ api.AnswerInfo) []byte {
+// Whole implements models.Exchange.
+func (x *exchange) Whole(r *model.ChatResult, _ models.AnswerInfo) []byte {
 	x.finish(r)
 	return x.appendFinal(nil, r)
 }

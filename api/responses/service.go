@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
@@ -19,16 +19,16 @@ type Policy interface {
 	Storable(context.Context, model.Caller, *model.ChatRequest, *model.PolicyOutcome) (*model.ChatRequest, error)
 }
 
-// Service implements api.Responses. It is safe for concurrent use.
+// Service implements models.Responses. It is safe for concurrent use.
 type Service struct {
 	*responsestore.Store
 	Policy Policy
 }
 
-var _ api.Responses = Service{}
+var _ models.Responses = Service{}
 
-// Decode implements api.Responses.
-func (s Service) Decode(ctx context.Context, body *strictjson.Object, call api.ResponseCall) (api.ResponseExchange, error) {
+// Decode implements models.Responses.
+func (s Service) Decode(ctx context.Context, body *strictjson.Object, call models.ResponseCall) (models.ResponseExchange, error) {
 	x := &exchange{service: s, info: call.Info, store: true}
 	stored := &history{
 		load: func(q responsestore.Query) (responsestore.Content, error) {
@@ -50,7 +50,7 @@ func (s Service) Decode(ctx context.Context, body *strictjson.Object, call api.R
 // exchange is one request, and the encoder of its response.
 type exchange struct {
 	service Service
-	info    api.AnswerInfo
+	info    models.AnswerInfo
 	req     model.ChatRequest
 	bound   tenancy.PolicyContext
 	ignored []string
@@ -65,13 +65,13 @@ type exchange struct {
 	storeError *fault.Error // why the response wasn't stored, although the client asked for that
 }
 
-// Request implements api.Exchange.
+// Request implements models.Exchange.
 func (x *exchange) Request() *model.ChatRequest { return &x.req }
 
-// Ignored implements api.Exchange.
+// Ignored implements models.Exchange.
 func (x *exchange) Ignored() []string { return x.ignored }
 
-// FieldName implements api.Exchange.
+// FieldName implements models.Exchange.
 func (*exchange) FieldName(parameter string) string {
 	if parameter == "verbosity" {
 		return "text.verbosity"
@@ -79,19 +79,19 @@ func (*exchange) FieldName(parameter string) string {
 	return strings.Replace(parameter, "reasoning_", "reasoning.", 1)
 }
 
-// Streams implements api.Exchange.
+// Streams implements models.Exchange.
 func (x *exchange) Streams() bool { return x.stream }
 
-// PolicyContext implements api.ResponseExchange.
+// PolicyContext implements models.ResponseExchange.
 func (x *exchange) PolicyContext() tenancy.PolicyContext { return x.bound }
 
-// Stores implements api.ResponseExchange.
+// Stores implements models.ResponseExchange.
 func (x *exchange) Stores() bool { return x.store }
 
-// PreviousID implements api.ResponseExchange.
+// PreviousID implements models.ResponseExchange.
 func (x *exchange) PreviousID() string { return x.previousID }
 
-// Save implements api.ResponseExchange.
+// Save implements models.ResponseExchange.
 func (x *exchange) Save(ctx context.Context, caller model.Caller, r *model.ChatResult) error {
 	x.finish(r)
 	err := x.save(ctx, caller, r)

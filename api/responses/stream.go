@@ -3,13 +3,14 @@ package responses
 import (
 	"cmp"
 
-	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/api/internal/models"
+	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
 
-// First implements api.Exchange.
-func (x *exchange) First(api.AnswerInfo) []byte {
+// First implements models.Exchange.
+func (x *exchange) First(models.AnswerInfo) []byte {
 	x.begin()
 	return x.takeEvents()
 }
@@ -22,7 +23,7 @@ func (x *exchange) begin() {
 	}
 }
 
-// Delta implements api.Exchange. Tool calls that aren't early wait for the end, because the vendor's
+// Delta implements models.Exchange. Tool calls that aren't early wait for the end, because the vendor's
 // state has to precede them. So do those of custom tools, whose input is known only when their
 // arguments are complete, and all calls after one.
 func (x *exchange) Delta(d model.Delta) []byte {
@@ -51,7 +52,7 @@ func (x *exchange) Delta(d model.Delta) []byte {
 	return x.takeEvents()
 }
 
-// KeepAlive implements api.Exchange. Comments don't reset the idle timer of Codex, and OpenAI's
+// KeepAlive implements models.Exchange. Comments don't reset the idle timer of Codex, and OpenAI's
 // library replaces its snapshot with the response of this event, which therefore has the open item.
 func (x *exchange) KeepAlive() []byte {
 	o := &x.output
@@ -69,15 +70,15 @@ func (x *exchange) KeepAlive() []byte {
 	return x.takeEvents()
 }
 
-// Last implements api.Exchange.
-func (x *exchange) Last(r *model.ChatResult, _ api.AnswerInfo) []byte {
+// Last implements models.Exchange.
+func (x *exchange) Last(r *model.ChatResult, _ models.AnswerInfo) []byte {
 	x.finish(r)
 	x.endEvent(x.appendFinal(append(x.beginEvent("response."+resultOf(r).status), `,"response":`...), r))
 	return x.takeEvents()
 }
 
-// Failed implements api.Exchange. The open item isn't finished, or Codex would keep it in its history.
-func (x *exchange) Failed(f api.Failure, _ api.AnswerInfo) []byte {
+// Failed implements models.Exchange. The open item isn't finished, or Codex would keep it in its history.
+func (x *exchange) Failed(f reply.Failure, _ models.AnswerInfo) []byte {
 	x.store = false
 	x.responseEvent("response.failed", result{status: failed, failure: &failure{failureCode(f), f.Message}})
 	return x.takeEvents()
@@ -85,7 +86,7 @@ func (x *exchange) Failed(f api.Failure, _ api.AnswerInfo) []byte {
 
 // failureCode returns the code by which clients decide whether to repeat a failed response. They
 // repeat it for any code that they don't know.
-func failureCode(f api.Failure) string {
+func failureCode(f reply.Failure) string {
 	switch {
 	case f.Details["reason"] == fault.ContextLengthExceeded:
 		return string(fault.ContextLengthExceeded)

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -27,6 +26,11 @@ func told(t *testing.T, answers map[string]string, args ...string) (stdout, stde
 
 // fixedNode starts a node that has these responses, by method and path.
 func fixedNode(answers map[string]string) *httptest.Server {
+	statuses := map[fault.Code]int{
+		fault.InvalidRequest: 400, fault.ContextLengthExceeded: 400, fault.Unauthorized: 401, fault.Forbidden: 403,
+		fault.NotFound: 404, fault.Conflict: 409, fault.Unavailable: 503,
+	}
+
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, ok := answers[r.Method+" "+r.URL.Path]
 		if !ok {
@@ -38,7 +42,7 @@ func fixedNode(answers map[string]string) *httptest.Server {
 			} `json:"error"`
 		}
 		if _ = json.Unmarshal([]byte(answer), &refused); refused.Error.Code != "" {
-			w.WriteHeader(api.Status(refused.Error.Code))
+			w.WriteHeader(statuses[refused.Error.Code])
 		}
 		_, _ = io.WriteString(w, answer)
 	}))

@@ -1,0 +1,98 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/nexixai/agentos/api/internal/reply"
+	"github.com/nexixai/agentos/api/internal/request"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+func (h Handler) IssueKey() error {
+	tenantID, err := h.administered()
+	if err != nil {
+		return err
+	}
+	var create tenancy.KeyCreate
+	if err := h.DecodeBody(&create); err != nil {
+		return err
+	}
+	k, replayed, index, err := h.services.Tenants.IssueKey(h.Context(), h.Actor(), tenantID, create)
+	if err != nil {
+		return err
+	}
+	warned := reply.Warnings(append(h.sharedMemoryWarnings(tenantID, k.AgentIDs), h.keyAgentWarnings(tenantID, k.AgentIDs)...))
+	return h.Result(index, nil, h.Posted(replayed), reply.Of("key", k), warned)
+}
+
+func (h Handler) ListKeys() error {
+	tenantID, err := h.viewed()
+	if err != nil {
+		return err
+	}
+	principalID := h.Query.Get("principal_id")
+	return request.ListPage(h.Call, "keys", func(ctx context.Context, r storage.Read, _, cursor string, limit int) ([]tenancy.Key, string, uint64, error) {
+		if principalID != "" {
+			return h.services.Tenants.ListKeysOf(ctx, r, tenantID, principalID, cursor, limit)
+		}
+		return h.services.Tenants.ListKeys(ctx, r, tenantID, cursor, limit)
+	})
+}
+
+func (h Handler) RotateKey() error {
+	tenantID, err := h.administered()
+	if err != nil {
+		return err
+	}
+	keyID, err := h.PathID("key_id")
+	if err != nil {
+		return err
+	}
+	var body struct {
+		OverlapSeconds int64 `json:"overlap_seconds"`
+	}
+	if err := h.DecodeOptionalBody(&body); err != nil {
+		return err
+	}
+	overlap, err := request.Seconds("overlap_seconds", body.OverlapSeconds)
+	if err != nil {
+		return err
+	}
+	k, replayed, index, err := h.services.Tenants.RotateKey(h.Context(), h.Actor(), tenantID, keyID, overlap)
+	return h.Result(index, err, h.Replayed(replayed), reply.Of("key", k))
+}
+
+func (h Handler) RevokeKey() error {
+	tenantID, err := h.administered()
+	if err != nil {
+		return err
+	}
+	keyID, err := h.PathID("key_id")
+	if err != nil {
+		return err
+	}
+	warn, err := h.Flag("warnings")
+	if err != nil {
+		return err
+	}
+	if !warn {
+		return h.NoContent(h.services.Tenants.RevokeKey(h.Context(), h.Actor(), tenantID, keyID))
+	}
+
+	key, unread := h.services.Tenants.GetKey(h.Context(), storage.Read{}, tenantID, keyID)
+	index, err := h.services.Tenants.RevokeKey(h.Context(), h.Actor(), tenantID, keyID)
+	if err != nil {
+		return err
+	}
+
+	var texts []string
+	if unread == nil {
+		texts, unread = h.revocationWarnings(key)
+	}
+	if unread != nil {
+		texts = []string{uncheckedRevocation}
+	}
+	return h.Result(index, nil, http.StatusOK, reply.Warnings(texts))
+}

@@ -1,0 +1,220 @@
+package peerings
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/api/internal/impact"
+	"github.com/nexixai/agentos/api/internal/reply"
+	"github.com/nexixai/agentos/api/internal/request"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/peer/offer"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// grantID returns the id of the grant that the path names.
+func (h Handler) grantID() (string, error) {
+	organization, errOrganization := h.PathID("organization")
+	partnerID, errPartner := h.PathID("partner_tenant_id")
+	return organization + "/" + partnerID, cmp.Or(errOrganization, errPartner)
+}
+
+func (h Handler) ListGrants() error {
+	list := func(ctx context.Context, read storage.Read) ([]offer.GrantDefinition, uint64, error) {
+		return h.services.Seller.ListGrants(ctx, read, h.Auth.TenantID)
+	}
+	return request.ListAll(h.Call, "grants", list, func(d offer.GrantDefinition) string { return d.ID })
+}
+
+func (h Handler) GetGrant() error {
+	grantID, err := h.grantID()
+	if err != nil {
+		return err
+	}
+	read, err := h.ReadOptions()
+	if err != nil {
+		return err
+	}
+
+	d, index, err := h.services.Seller.GetGrant(h.Context(), read, h.Auth.TenantID, grantID)
+	if err != nil {
+		return err
+	}
+	h.Writer.Header().Set("ETag", d.ETag)
+	return h.Result(index, nil, http.StatusOK, reply.Of("grant", d))
+}
+
+func (h Handler) DeleteGrant() error {
+	grantID, err := h.grantID()
+	if err != nil {
+		return err
+	}
+	return h.NoContent(h.services.Seller.DeleteGrant(h.Context(), h.Actor(), grantID))
+}
+
+// sentGrant is the request of a put or of its plan.
+type sentGrant struct {
+	id    string
+	body  json.RawMessage
+	prune bool
+}
+
+func (h Handler) readGrant() (sent sentGrant, err error) {
+	if sent.id, err = h.grantID(); err != nil {
+		return sent, err
+	}
+	if sent.prune, err = h.Flag("prune"); err != nil {
+		return sent, err
+	}
+
+	h.Planned = new(request.PlannedObjects)
+	sent.body, err = h.RawObject("grant")
+	return sent, err
+}
+
+// completeGrant decodes a grant with the stored limits that it omits. It also returns the stored grant, or nil.
+func (h Handler) completeGrant(sent sentGrant) (put offer.GrantPut, stored *offer.GrantDefinition, err error) {
+	stored, err = request.StoredOrNil(h.Call, sent.id, h.services.Seller.GetGrant)
+	if err != nil {
+		return put, nil, err
+	}
+	if stored != nil {
+		sent.body = request.WithOmitted(sent.body, grantLimits{stored.Quotas, stored.MaxDataClassification})
+	}
+
+	d := &put.Grant
+	if err := h.DecodePart("grant", sent.body, d); err != nil {
+		return put, nil, err
+	}
+	if lacksAmount(sent.body) {
+		return put, nil, fault.Invalid("grant.quotas.budget.max_cost_usd", "grant.quotas.budget must include max_cost_usd.")
+	}
+	if d.ID != "" && d.ID != sent.id {
+		return put, nil, fault.Invalid("grant.grant_id", "grant.grant_id must match the id in the path.")
+	}
+
+	d.ID = sent.id
+	put.Prune = sent.prune
+	return put, stored, h.CheckOwnTenant("grant.tenant_id", d.TenantID)
+}
+
+// lacksAmount reports whether a grant has a budget without an amount, which would be decoded as zero.
+func lacksAmount(grant json.RawMessage) bool {
+	var sent struct {
+		Quotas struct {
+			Budget *offer.Budget `json:"budget"`
+		} `json:"quotas"`
+	}
+	_ = strictjson.Decode(grant, &sent) // the whole grant has been decoded
+	return sent.Quotas.Budget != nil && sent.Quotas.Budget.MaxCostUSD == nil
+}
+
+func (h Handler) PutGrant() error {
+	sent, err := h.readGrant()
+	if err != nil {
+		return err
+	}
+
+	var change *offer.GrantChange
+	var index uint64
+	err = h.Amend(func() error {
+		put, stored, err := h.completeGrant(sent)
+		switch {
+		case err != nil:
+			return err
+		case stored == nil:
+			h.BasedOnNone()
+		case !h.NamesEdition():
+			h.ReadEdition = strings.Trim(stored.ETag, `"`)
+		}
+
+		change, index, err = h.services.Seller.PutGrant(h.Context(), h.Actor(), put)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	h.Index = index
+	h.Writer.Header().Set("ETag", change.After.ETag)
+	found := slices.Concat(change.Warnings, change.Notices, h.soldAgentWarnings(change.After))
+	return h.Result(index, nil, reply.Created(change.Before == nil), reply.Of("grant", change.After), reply.Warnings(found))
+}
+
+// soldAgentWarnings returns what fails in the runs under the offers of a stored grant.
+func (h Handler) soldAgentWarnings(d *offer.GrantDefinition) []string {
+	offers, _, _ := h.services.Seller.List(h.Context(), storage.Read{MinIndex: h.Index}, d.TenantID) // a warning is no reason to fail
+
+	return h.warnings().OfImpact(d.TenantID, func(k *impact.Checker) (found []string) {
+		for _, o := range offers {
+			if o.Organization+"/"+o.PartnerTenantID == d.ID {
+				found = append(found, k.OfOffer(o.Offer)...)
+			}
+		}
+		return found
+	})
+}
+
+func (h Handler) PlanGrant() error {
+	sent, err := h.readGrant()
+	if err != nil {
+		return err
+	}
+	put, stored, err := h.completeGrant(sent)
+	if err != nil {
+		return err
+	}
+	if stored == nil && !h.Auth.Has(tenancy.GrantsWrite) { // the plan would reveal the grants of other tenants
+		return request.ErrScope(tenancy.GrantsWrite)
+	}
+
+	change, err := h.services.Seller.PlanGrant(h.Context(), h.Actor(), put, h.Planned.Agents)
+	if err != nil {
+		return err
+	}
+
+	kind := resourcekind.Of("grant")
+	p := &request.PutPlan{Action: request.PlanCreate, Effects: []string{}}
+	p.Changes = jsondiff.Compare(comparedGrant(change.Before), comparedGrant(change.After), append(kind.ReadOnly, kind.IDField))
+	if before := change.Before; before != nil {
+		p.ETag = before.ETag
+		p.ManagedBy = before.ManagedBy
+		p.Action = request.PlanUnchanged
+		if change.Writes() {
+			p.Action = request.PlanUpdate
+		}
+	}
+
+	members := []reply.Field{reply.Of("plan", p), reply.Warnings(change.Warnings)}
+	if len(change.Notices) > 0 {
+		members = append(members, reply.Of("notices", change.Notices))
+	}
+	return h.Reply(http.StatusOK, members...)
+}
+
+// comparedGrant encodes a grant with its offers by agent, so that a change names one field of one offer.
+func comparedGrant(d *offer.GrantDefinition) jsondiff.Value {
+	if d == nil {
+		return jsondiff.Value{}
+	}
+
+	compared := struct {
+		*offer.GrantDefinition
+		Offers map[string]offer.Definition `json:"offers,omitempty"`
+	}{d, make(map[string]offer.Definition)}
+	for _, o := range d.Offers {
+		compared.Offers[o.AgentID] = o
+	}
+
+	encoded := rawjson.MustMarshal(compared)
+	return jsondiff.Value{Whole: encoded, Shown: encoded}
+}

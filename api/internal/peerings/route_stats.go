@@ -1,0 +1,44 @@
+package peerings
+
+import (
+	"net/http"
+
+	"github.com/nexixai/agentos/api/internal/reply"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/peer/routestats"
+	"github.com/nexixai/agentos/storage"
+)
+
+// RouteStats responds with the states of the targets of the tenant's routes, and the results of their runs.
+func (h Handler) RouteStats() error {
+	read, err := h.ReadOptions()
+	if err != nil {
+		return err
+	}
+
+	all, err := h.allRoutes(read)
+	if err != nil {
+		return err
+	}
+
+	routeID := h.Query.Get("route_id")
+	reports, index, err := routestats.Read(h.Context(), h.services.RunQueries, h.services.Placement, routestats.Request{
+		Auth: h.Auth, Read: read, Routes: all, RouteID: routeID, Status: h.targetStatus(all),
+	})
+	if err == nil && routeID != "" && len(reports) == 0 {
+		return fault.New(fault.NotFound, "Route not found.")
+	}
+	return h.Result(index, err, http.StatusOK, reply.List("route_stats", reports))
+}
+
+// allRoutes returns the tenant's routes, by id.
+func (h Handler) allRoutes(read storage.Read) ([]*placement.Route, error) {
+	page, _, _, err := h.services.Routes.List(h.Context(), read, h.Auth.TenantID, "", placement.MaxRoutes)
+
+	all := make([]*placement.Route, len(page))
+	for i := range page {
+		all[i] = &page[i]
+	}
+	return all, err
+}

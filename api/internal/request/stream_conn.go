@@ -1,0 +1,103 @@
+package request
+
+import (
+	"errors"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+// connSink continues a chunked response (RFC 9112, section 7.1) on a hijacked connection. The last chunk is only ever written
+// after the final event; then the connection is returned to the server that it came from.
+type connSink struct {
+	conn net.Conn
+	home *http.Server // nil: the connection is closed after the response
+	ok   bool
+}
+
+func (s *connSink) WriteFrames(frames []byte) error {
+	_ = s.conn.SetWriteDeadline(time.Now().Add(WriteTimeout))
+	var size [16]byte
+	bufs := net.Buffers{append(strconv.AppendUint(size[:0], uint64(len(frames)), 16), "\r\n"...), frames, crlf}
+	_, err := bufs.WriteTo(s.conn)
+	return err
+}
+
+var crlf = []byte("\r\n")
+
+func (s *connSink) Finish() {
+	_ = s.conn.SetWriteDeadline(time.Now().Add(WriteTimeout))
+	_, err := s.conn.Write([]byte("0\r\n\r\n"))
+	s.ok = err == nil
+}
+
+func (s *connSink) Close() {
+	if !s.ok || s.home == nil || s.conn.SetWriteDeadline(time.Time{}) != nil {
+		_ = s.conn.Close()
+		return
+	}
+	back := &singleConnListener{conn: &returnedConn{Conn: s.conn, idle: s.home.IdleTimeout}}
+	_ = s.home.Serve(back) // serves the connection in a goroutine of its own, and returns
+	if back.conn != nil {  // the server is closing
+		_ = back.conn.Close()
+	}
+}
+
+// returnedConn is a connection between two requests. The server that it is returned to takes it for a new one, and would close it if the
+// next request didn't begin within the time for a request's header; clients, which expect a connection to stay open for longer,
+// would lose a request that they send at that moment. So the first deadline counts from the next request's first byte, for which the
+// connection waits as long as any idle one.
+type returnedConn struct {
+	net.Conn
+	idle   time.Duration // 0: without limit
+	header time.Duration // the deadline that the server has set, from now on; 0: none
+	begun  bool
+}
+
+// NetConn returns the underlying connection.
+func (c *returnedConn) NetConn() net.Conn { return c.Conn }
+
+// SetReadDeadline implements net.Conn.
+func (c *returnedConn) SetReadDeadline(t time.Time) error {
+	if c.begun || t.IsZero() {
+		return c.Conn.SetReadDeadline(t)
+	}
+	c.header = time.Until(t)
+	if c.idle <= 0 {
+		return c.Conn.SetReadDeadline(time.Time{})
+	}
+	return c.Conn.SetReadDeadline(time.Now().Add(c.idle))
+}
+
+// Read implements net.Conn.
+func (c *returnedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if !c.begun && n > 0 {
+		c.begun = true
+		if c.header > 0 {
+			err = errors.Join(err, c.Conn.SetReadDeadline(time.Now().Add(c.header)))
+		}
+	}
+	return n, err
+}
+
+// singleConnListener is a listener that yields one connection.
+type singleConnListener struct{ conn net.Conn }
+
+var _ net.Listener = (*singleConnListener)(nil)
+
+// Accept implements net.Listener.
+func (l *singleConnListener) Accept() (net.Conn, error) {
+	conn := l.conn
+	if l.conn = nil; conn == nil {
+		return nil, net.ErrClosed
+	}
+	return conn, nil
+}
+
+// Close implements net.Listener.
+func (l *singleConnListener) Close() error { return nil }
+
+// Addr implements net.Listener.
+func (l *singleConnListener) Addr() net.Addr { return nil }

@@ -1,0 +1,62 @@
+package runs
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/api/internal/reply"
+	"github.com/nexixai/agentos/api/internal/request"
+	"github.com/nexixai/agentos/storage"
+)
+
+// Webhooks describes how a tenant's webhooks are read and written.
+func (h Handler) Webhooks() request.Resource[webhook.Webhook, webhook.Webhook] {
+	s := h.services.Webhooks
+	return request.Resource[webhook.Webhook, webhook.Webhook]{
+		Noun: "webhook", Plural: "webhooks", Param: "webhook_id", Get: s.Get, List: s.List, Put: s.Put, Delete: s.Delete,
+		Updated: func(v *webhook.Webhook) time.Time { return v.UpdatedAt },
+		Owner:   func(w *webhook.Webhook) (id, tenantID *string) { return &w.ID, &w.TenantID },
+		Plan:    h.webhookPlanner(),
+		Warnings: func(w *webhook.Webhook) []string {
+			if h.Planned != nil { // the address would be looked up
+				return h.webhookAgentWarnings(w)
+			}
+			return append(s.Warnings(h.Context(), w), h.webhookAgentWarnings(w)...)
+		},
+	}
+}
+
+// webhookAgentWarnings names the agents of w that are neither here nor reachable by a route.
+func (h Handler) webhookAgentWarnings(w *webhook.Webhook) (out []string) {
+	for _, agentID := range w.AgentIDs {
+		if h.warnings().AgentMissing(agentID) {
+			out = append(out, "There is no agent "+agentID+"; the webhook receives no events for this agent until the agent is created.")
+		}
+	}
+	return out
+}
+
+func (h Handler) ListDeliveries() error {
+	webhookID, err := h.PathID("webhook_id")
+	if err != nil {
+		return err
+	}
+	return request.ListPage(h.Call, "deliveries", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]webhook.Delivery, string, uint64, error) {
+		return h.services.Webhooks.Deliveries(ctx, r, tenantID, webhookID, cursor, limit)
+	})
+}
+
+func (h Handler) Redeliver() error {
+	webhookID, err := h.PathID("webhook_id")
+	if err != nil {
+		return err
+	}
+	deliveryID, err := h.PathID("delivery_id")
+	if err != nil {
+		return err
+	}
+	d, index, err := h.services.Webhooks.Redeliver(h.Context(), h.Actor(), webhookID, deliveryID)
+	return h.Result(index, err, http.StatusOK, reply.Of("delivery", d))
+}
