@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/nexixai/agentos/api/attention"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/client/attention"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nexixai/agentos/api/attention"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/client/attention"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/firststeps"
 	"github.com/nexixai/agentos/web/console/internal/partners"

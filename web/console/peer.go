@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/peerstate"
+	"github.com/nexixai/agentos/api/client/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/targets"

@@ -5,7 +5,7 @@ import (
 	"net/url"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/dependents"
+	"github.com/nexixai/agentos/api/client/dependents"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/runcompare"
+	"github.com/nexixai/agentos/api/client/runcompare"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/money"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/debugarchive"
+	"github.com/nexixai/agentos/api/client/debugarchive"
 	"github.com/nexixai/agentos/internal/inprocess"
 )
 

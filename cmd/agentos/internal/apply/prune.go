@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/dependents"
+	"github.com/nexixai/agentos/api/client/dependents"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )

@@ -2,7 +2,7 @@ package apply
 
 import (
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/dependents"
+	"github.com/nexixai/agentos/api/client/dependents"
 )
 
 // runRequest is the run_request of a schedule.

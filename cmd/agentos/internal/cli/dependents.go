@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/dependents"
+	"github.com/nexixai/agentos/api/client/dependents"
 )
 
 // NameDependents makes a command that deletes its argument warn of the objects that use it, and adds

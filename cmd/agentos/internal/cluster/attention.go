@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/api/attention"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/client/attention"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/debugarchive"
+	"github.com/nexixai/agentos/api/client/debugarchive"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
-	"github.com/nexixai/agentos/api/docload"
+	"github.com/nexixai/agentos/api/client/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 

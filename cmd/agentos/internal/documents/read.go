@@ -15,7 +15,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/agent/document/cellformat"
-	"github.com/nexixai/agentos/api/docload"
+	"github.com/nexixai/agentos/api/client/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 

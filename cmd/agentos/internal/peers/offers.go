@@ -10,7 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/peerstate"
+	"github.com/nexixai/agentos/api/client/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/peerstate"
+	"github.com/nexixai/agentos/api/client/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/negotiation"
 )

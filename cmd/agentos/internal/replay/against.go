@@ -10,7 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/runcompare"
+	"github.com/nexixai/agentos/api/client/runcompare"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )

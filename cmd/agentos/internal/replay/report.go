@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/runcompare"
+	"github.com/nexixai/agentos/api/client/runcompare"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/tenancy/quota"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/routeedit"
+	"github.com/nexixai/agentos/api/client/routeedit"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/routeedit"
+	"github.com/nexixai/agentos/api/client/routeedit"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/docload"
+	"github.com/nexixai/agentos/api/client/docload"
 )
 
 // batcher groups the absent values of a namespace, which one call can create. Every other record is a

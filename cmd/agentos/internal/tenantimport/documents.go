@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/docload"
+	"github.com/nexixai/agentos/api/client/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/docload"
+	"github.com/nexixai/agentos/api/client/docload"
 	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )

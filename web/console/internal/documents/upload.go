@@ -15,7 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/docload"
+	"github.com/nexixai/agentos/api/client/docload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/web/console/internal/form"

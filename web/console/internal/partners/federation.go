@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/peerstate"
+	"github.com/nexixai/agentos/api/client/peerstate"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/peerstate"
+	"github.com/nexixai/agentos/api/client/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/targets"
 	"github.com/nexixai/agentos/web/console/internal/trends"

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/debugarchive"
+	"github.com/nexixai/agentos/api/client/debugarchive"
 )
 
 // write returns one file of the archive of a node that has this log, and answers only for its backends.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/nexixai/agentos/api/attention"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/client/attention"
 )
 
 // Whatever the page of peers marks is a warning, once, also on a late page and beside a usable node.

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/api/peerstate"
+	"github.com/nexixai/agentos/api/client/peerstate"
 )
 
 // A feature that the manual lists would otherwise be shown as missing without its effect.
 func TestWithoutFeature(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/federation.md")
+	page, err := os.ReadFile("../../../docs/reference/federation.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/dependents"
+	"github.com/nexixai/agentos/api/client/dependents"
 )
 
 // Find names what a deletion would break, and nothing of other tenants. Webhooks are forbidden here.

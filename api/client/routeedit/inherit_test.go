@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/routeedit"
+	"github.com/nexixai/agentos/api/client/routeedit"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )

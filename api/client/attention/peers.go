@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/peerstate"
+	"github.com/nexixai/agentos/api/client/peerstate"
 )
 
 func readPeers(ctx context.Context, r Reader) ([]Warning, error) {
