@@ -26,6 +26,10 @@ var orders = []order{
 		"placeholder", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
 		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
 	}},
+	{"api/internal", []string{
+		"apidocs", "runbooks", "draft", "impact", "offerhealth", "callable", "reply", "request", "warnings",
+		"runs", "models", "capabilities", "peerings", "admin", "joining", "federation", // the handlers
+	}},
 	{"cmd/agentos", []string{
 		"internal/gitignore", "internal/cafile", "internal/logins", "internal/apiurls", "internal/guesses", "internal/prompt",
 		"internal/fleet", "internal/production", "internal/edit", "internal/outfile", "internal/machine",
