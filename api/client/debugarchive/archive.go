@@ -26,7 +26,7 @@ const timeout = 15 * time.Second
 
 // Options say what goes into an archive.
 type Options struct {
-	// Version is that of the program that writes the archive.
+	// Version is the version of the program that writes the archive.
 	Version string
 	// Get makes a request as the platform administrator. It must be safe for concurrent use.
 	Get func(context.Context, client.Request) (*client.Answer, error)
@@ -34,8 +34,8 @@ type Options struct {
 	Logs map[string]io.Reader
 }
 
-// sources are the requests whose responses become files. Those in JSON are filtered. The others have
-// only ids: metric labels, and stack traces without arguments.
+// sources are the requests whose responses become files. Responses in JSON are filtered. The other
+// responses have only ids: metric labels, and stack traces without arguments.
 var sources = [...]struct{ file, target string }{
 	{"ready.json", "/readyz"},
 	{"cluster.json", "/v1/admin/cluster"},
@@ -47,7 +47,8 @@ var sources = [...]struct{ file, target string }{
 	{"goroutines.txt", "/debug/pprof/goroutine?debug=1"},
 }
 
-// Write writes a ZIP archive. It leaves out what it can't read, and returns the errors by file name.
+// Write writes a ZIP archive. It omits the files that it can't read, and returns their errors by
+// file name.
 func Write(ctx context.Context, w io.Writer, o Options) (missing map[string]error, err error) {
 	files, missing := fetch(ctx, o)
 	files["version.txt"] = []byte(o.Version + "\n")
@@ -85,16 +86,18 @@ func fetch(ctx context.Context, o Options) (files map[string][]byte, missing map
 	for _, s := range sources {
 		requests.Go(func() {
 			target, _ := url.Parse(s.target)
-			answer, err := o.Get(ctx, client.Request{Method: http.MethodGet, Path: target.Path, Query: target.Query()})
+			req := client.Request{Method: http.MethodGet, Path: target.Path, Query: target.Query()}
+			response, err := o.Get(ctx, req)
+
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
 			case err != nil:
 				missing[s.file] = err
 			case strings.HasSuffix(s.file, ".json"):
-				files[s.file] = filterResponse(answer.Body)
+				files[s.file] = filterResponse(response.Body)
 			default:
-				files[s.file] = answer.Body
+				files[s.file] = response.Body
 			}
 		})
 	}

@@ -23,12 +23,14 @@ const (
 var (
 	// safeField matches the names of fields whose text the node has chosen, or validated as an id.
 	safeField = regexp.MustCompile(`^(` +
-		`(stack|peer_stack|server|cluster|peering|tenant|local_tenant|run|agent|tool|tool_call)_id|\w+_at|time(stamp)?|took|` +
+		`(stack|peer_stack|server|cluster|peering|tenant|local_tenant|run|agent|tool|tool_call)_id|` +
+		`\w+_at|time(stamp)?|took|` +
 		`level|logger|stack|code|route|task|step|status|state|role|source|kind|name|backend|model|leader|member|nodes|` +
 		`organization|trust_domain|region|environment|address(es)?|cluster_addr|version|git_sha|store_epoch|hash|` +
 		`api_versions?|contract|min|max|features|scopes|agents|tiers|journal|window|behind|warnings)$`)
 	fieldName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,63}$`)
-	// stackLine matches what is kept of the trace that Go prints for a crash: not the panic's value, nor arguments.
+	// stackLine matches what is kept of the trace that Go prints for a crash: neither the panic's
+	// value nor arguments.
 	stackLine = regexp.MustCompile(`^(panic:|fatal error:|goroutine \d+ |\t[\w./@!+-]+\.go:\d+)`)
 	// clusterLoggers never handle tenants' data, so their error texts are kept.
 	clusterLoggers = []string{"cluster", "gossip", "members"}
@@ -38,14 +40,15 @@ var (
 func filter(raw json.RawMessage, field string, safe func(field string) bool) json.RawMessage {
 	switch raw[0] {
 	case '{':
-		members, _ := rawjson.Members(raw)
-		members = slices.DeleteFunc(members, func(m rawjson.Member) bool {
-			return !fieldName.MatchString(m.Name) || slices.Contains([]string{"headers", "labels", "options", "panic"}, m.Name)
+		fields, _ := rawjson.Members(raw)
+		fields = slices.DeleteFunc(fields, func(f rawjson.Member) bool {
+			return !fieldName.MatchString(f.Name) ||
+				slices.Contains([]string{"headers", "labels", "options", "panic"}, f.Name)
 		})
-		for i, m := range members {
-			members[i].Value = filter(m.Value, m.Name, safe)
+		for i, f := range fields {
+			fields[i].Value = filter(f.Value, f.Name, safe)
 		}
-		return rawjson.Object(members)
+		return rawjson.Object(fields)
 	case '[':
 		var items []json.RawMessage
 		_ = json.Unmarshal(raw, &items)
@@ -54,7 +57,9 @@ func filter(raw json.RawMessage, field string, safe func(field string) bool) jso
 		}
 		return rawjson.MustMarshal(items)
 	case '"':
-		if !safe(field) && string(raw) != `"ok"` || bytes.Contains(raw, []byte("://")) { // a URL may have a token anywhere
+		unsafeText := !safe(field) && string(raw) != `"ok"`
+		hasURL := bytes.Contains(raw, []byte("://")) // a URL may have a token anywhere
+		if unsafeText || hasURL {
 			return json.RawMessage(omitted)
 		}
 	}
@@ -114,6 +119,9 @@ func filterLine(line string) []byte {
 		if field == "msg" { // libraries put data into their messages
 			return !strings.HasSuffix(entry.Logger, "library")
 		}
-		return safeField.MatchString(field) || (field == "error" || field == "reason") && slices.Contains(clusterLoggers, entry.Logger)
+
+		isErrorText := field == "error" || field == "reason"
+		isClusterError := isErrorText && slices.Contains(clusterLoggers, entry.Logger)
+		return safeField.MatchString(field) || isClusterError
 	})
 }

@@ -1,5 +1,6 @@
-// Package dependents finds the objects that refer to another, so that the command line and the console
-// can name them before a deletion. It reads lists through the HTTP API, with the caller's rights.
+// Package dependents finds the objects that refer to another object, so that the command line and
+// the console can name them before a deletion. It reads lists through the HTTP API, with the
+// caller's rights.
 package dependents
 
 import (
@@ -13,15 +14,16 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// Dependent is an object that refers to another.
+// Dependent is an object that refers to another object.
 type Dependent struct{ Kind, ID string }
 
 // String returns the kind and the id, such as "agent agt_desk".
 func (d Dependent) String() string { return d.Kind + " " + d.ID }
 
-// Find returns the objects of the caller's tenant that refer to an agent, tool, ruleset, route or model.
-// Nothing refers to objects of other kinds. The id of a model is a backend's name, "backend/model" or
-// "tier:NAME", and its dependents include tiers. Lists that the caller may not read are skipped.
+// Find returns the objects of the caller's tenant that refer to an agent, tool, ruleset, route or
+// model. Nothing refers to objects of other kinds. The id of a model is a backend's name,
+// "backend/model" or "tier:NAME", and a model's dependents include tiers. Lists that the caller may
+// not read are skipped.
 func Find(ctx context.Context, c *client.Client, kind, id string) ([]Dependent, error) {
 	if kind == kindModel {
 		return findForModel(ctx, c, id)
@@ -33,7 +35,9 @@ func Find(ctx context.Context, c *client.Client, kind, id string) ([]Dependent, 
 	if err != nil {
 		return nil, err
 	}
-	target, lost, kept := Object{kind, id}, make(Providers), make(Providers)
+
+	target := Object{kind, id}
+	lost, kept := make(Providers), make(Providers)
 	for _, o := range all {
 		if o.Object == target {
 			lost.Add(o.Object, o.definition)
@@ -44,7 +48,8 @@ func Find(ctx context.Context, c *client.Client, kind, id string) ([]Dependent, 
 	broken := func(ref Object) bool {
 		_, goes := lost.Find(ref)
 		_, stays := kept.Find(ref)
-		return ref == target || goes && !stays
+		losesProvider := goes && !stays
+		return ref == target || losesProvider
 	}
 	var found []Dependent
 	for _, o := range all {
@@ -55,17 +60,17 @@ func Find(ctx context.Context, c *client.Client, kind, id string) ([]Dependent, 
 	return found, nil
 }
 
-// stored is an object as a node lists it.
-type stored struct {
+// listedObject is an object as a node lists it.
+type listedObject struct {
 	Object
 	definition json.RawMessage
 }
 
 // listObjects returns the tenant's own objects of the kinds that can refer to others.
-func listObjects(ctx context.Context, c *client.Client) (all []stored, err error) {
+func listObjects(ctx context.Context, c *client.Client) (all []listedObject, err error) {
 	add := func(own bool, kind, id string, raw json.RawMessage) {
 		if own {
-			all = append(all, stored{Object{kind, id}, raw})
+			all = append(all, listedObject{Object{kind, id}, raw})
 		}
 	}
 	var tenantID string // a platform administrator gets the offers of all tenants
@@ -106,12 +111,17 @@ func findForModel(ctx context.Context, c *client.Client, id string) (found []Dep
 			}
 		}),
 		each(ctx, c.Agents(), func(a client.Agent, _ json.RawMessage) {
-			if len(a.HostedBy) == 0 && a.OnlyTool == "" && (named(a.ModelRef) || lost[a.ModelRef] && !kept[a.ModelRef]) {
+			callsModelHere := len(a.HostedBy) == 0 && a.OnlyTool == ""
+			losesModel := lost[a.ModelRef] && !kept[a.ModelRef]
+			affected := named(a.ModelRef) || losesModel
+			if callsModelHere && affected {
 				found = append(found, Dependent{kindAgent, a.ID})
 			}
 		}),
 		each(ctx, c.Tiers(), func(t client.Tier, _ json.RawMessage) {
-			if t.Set && slices.ContainsFunc(t.Models, named) || t.Canary != nil && named(t.Canary.Model) {
+			inModels := t.Set && slices.ContainsFunc(t.Models, named)
+			isCanary := t.Canary != nil && named(t.Canary.Model)
+			if inModels || isCanary {
 				found = append(found, Dependent{kindTier, t.Tier})
 			}
 		}),

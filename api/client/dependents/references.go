@@ -24,7 +24,7 @@ const (
 	kindServer = "server"
 )
 
-// Object identifies an object that others can refer to.
+// Object identifies an object that other objects can refer to.
 type Object = Dependent
 
 // agentRequest has the references in a schedule's run_request and in the config of an agent tool.
@@ -78,14 +78,14 @@ func References(kind string, definition json.RawMessage) (refs []Object) {
 	return refs
 }
 
-// Providers maps what can be referred to to an object that provides it.
+// Providers maps each target of a reference to an object that provides the target.
 type Providers map[Object]Object
 
 // IsServer reports whether tools of a kind offer other tools.
 func IsServer(kind string) bool { return kind == "mcp" || kind == "rest" }
 
-// Add records that an object provides itself, and what else it stands for: an MCP server its tools, and
-// a route the agent for which it leads only to partners.
+// Add records that an object provides itself, and what else the object stands for: an MCP server
+// provides its tools, and a route provides the agent for which it leads only to partners.
 func (p Providers) Add(o Object, definition json.RawMessage) {
 	p[o] = o
 	switch {
@@ -93,7 +93,8 @@ func (p Providers) Add(o Object, definition json.RawMessage) {
 		p[Object{kindServer, o.ID}] = o
 	case o.Kind == kindRoute:
 		r := decoded[client.Route](definition)
-		if r.Match.AgentID != "" && !slices.ContainsFunc(r.Targets, func(t client.RouteTarget) bool { return t.Local }) {
+		isLocal := func(t client.RouteTarget) bool { return t.Local }
+		if r.Match.AgentID != "" && !slices.ContainsFunc(r.Targets, isLocal) {
 			p[Object{kindAgent, r.Match.AgentID}] = o
 		}
 	}

@@ -10,24 +10,25 @@ import (
 )
 
 // ErrOtherDirectory refuses a load that would replace or delete the passages of another directory.
-var ErrOtherDirectory = errors.New("the namespace holds the documents of another directory, which this load would replace or delete")
+var ErrOtherDirectory = errors.New(
+	"the namespace holds the documents of another directory, which this load would replace or delete")
 
-// fewWords is the number of distinct words below which an edit may well change most of them.
+// fewWords is the number of distinct words below which an edit may well change most of the words.
 const fewWords = 20
 
 // kinship says how a stored file relates to the documents of a load.
 type kinship int
 
 const (
-	continued kinship = iota // the load has its passages, or a revision of it
-	unclear                  // the load has a file with its name and title, but it is too short to compare
-	foreign                  // the load has another document under its name
+	continued kinship = iota // the load has the file's passages, or a revision of the file
+	unclear                  // the load has a file with the same name and title, but too short to compare
+	foreign                  // the load has another document under the same name
 	absent
 )
 
-// destroysOtherDirectory reports whether documents come from another directory than the stored passages,
-// which are listed by source, and would replace or delete some of those. It judges by the contents,
-// because the path of a directory differs between checkouts of the same documents.
+// destroysOtherDirectory reports whether documents come from another directory than the stored
+// passages, which are listed by source, and would replace or delete some stored passages. It judges
+// by the contents, because the path of a directory differs between checkouts of the same documents.
 func (l *Load) destroysOtherDirectory(stored map[string][]document.Passage, documents []File) bool {
 	loaded := make(map[string][]document.Passage)
 	for _, d := range documents {
@@ -44,7 +45,7 @@ func (l *Load) destroysOtherDirectory(stored map[string][]document.Passage, docu
 		switch {
 		case present:
 			count[l.compare(passages, revision)]++
-		case skipped, hasAny(passages, loadedTexts): // it may have been renamed
+		case skipped, hasAny(passages, loadedTexts): // the file may have been renamed
 			count[continued]++
 		default:
 			count[absent]++
@@ -57,11 +58,13 @@ func (l *Load) destroysOtherDirectory(stored map[string][]document.Passage, docu
 	exchangeHarms := exchangesFiles && losesFiles
 	harms := exchangeHarms || count[foreign] > 0
 
-	// Two directories may share a file, such as a licence. A replaced document is stronger evidence than a missing one.
+	// Two directories may share a file, such as a licence. A replaced document is stronger evidence
+	// than a missing document.
 	return harms && 2*count[foreign]+count[absent] > count[continued]
 }
 
-// compare relates a stored file to the loaded file of the same name, by the passages in which they differ.
+// compare relates a stored file to the loaded file of the same name, by the passages in which they
+// differ.
 func (l *Load) compare(stored, loaded []document.Passage) kinship {
 	lost := without(stored, loaded)
 	added := without(loaded, stored)
@@ -82,7 +85,7 @@ func (l *Load) compare(stored, loaded []document.Passage) kinship {
 
 	title := documentTitle(lost[0].Section) // "" in passages that were stored without sections
 	hasTitle := func(p document.Passage) bool { return documentTitle(p.Section) == title }
-	sameTitle := title == "" || l.Metadata[sectionMember] != "" || slices.ContainsFunc(loaded, hasTitle)
+	sameTitle := title == "" || l.Metadata[sectionField] != "" || slices.ContainsFunc(loaded, hasTitle)
 	keepsSome := len(lost) < len(stored)
 
 	switch {
@@ -94,7 +97,7 @@ func (l *Load) compare(stored, loaded []document.Passage) kinship {
 	return foreign
 }
 
-// without returns the passages whose texts others lacks.
+// without returns the passages whose texts are not among the texts of others.
 func without(passages, others []document.Passage) []document.Passage {
 	texts := textsOf(map[string][]document.Passage{"": others})
 	return slices.DeleteFunc(slices.Clone(passages), func(p document.Passage) bool { return texts[p.Text] })
@@ -123,7 +126,9 @@ func hasAny(passages []document.Passage, texts map[string]bool) bool {
 func wordsOf(passages []document.Passage) map[string]bool {
 	words := make(map[string]bool)
 	separates := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
-	standsAlone := func(r rune) bool { return unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai) }
+	standsAlone := func(r rune) bool {
+		return unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai)
+	}
 
 	for _, p := range passages {
 		for word := range strings.FieldsFuncSeq(strings.ToLower(p.Text), separates) {

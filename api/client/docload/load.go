@@ -20,9 +20,9 @@ import (
 
 // The metadata that every passage has.
 const (
-	sourceMember  = "source"
-	titleMember   = "title"
-	sectionMember = "section" // unless --metadata sets it
+	sourceField  = "source"
+	titleField   = "title"
+	sectionField = "section" // unless --metadata sets it
 )
 
 // API returns clients that act for the tenant of a load.
@@ -33,14 +33,16 @@ type API interface {
 // Load is one load of documents.
 type Load struct {
 	Namespace string
-	// Metadata is added to all passages, and keeps them apart from those of other loads. It must not be nil.
+	// Metadata is added to all passages, and keeps them apart from the passages of other loads. It
+	// must not be nil.
 	Metadata map[string]string
 	// Prune deletes the passages of the files that aren't part of this load.
 	Prune bool
-	// WholeDirectory says that the documents are all those of one directory. The load then fails with
-	// ErrOtherDirectory if it would destroy the passages of another one.
+	// WholeDirectory says that the documents are all the documents of one directory. The load then
+	// fails with ErrOtherDirectory if it would destroy the passages of another directory.
 	WholeDirectory bool
-	// Planned, if set, is called before the first change with their number, and Progress before each batch.
+	// Planned, if set, is called before the first change with the number of changes. Progress, if
+	// set, is called before each batch.
 	Planned  func(changes int)
 	Progress func(done int, what string)
 
@@ -69,9 +71,9 @@ type Warning struct {
 	Message string `json:"message"`
 }
 
-// File is a document. Storing one without passages deletes it.
+// File is a document. Storing a file without passages deletes the file.
 type File struct {
-	Source string // its relative path, with slashes
+	Source string // the file's relative path, with slashes
 	document.Document
 }
 
@@ -79,12 +81,12 @@ type File struct {
 type SkippedFile struct {
 	Source string `json:"source"`
 	Reason string `json:"reason"`
-	// Credentials says that Prune deletes its stored passages.
+	// Credentials says that Prune deletes the file's stored passages.
 	Credentials bool `json:"-"`
 }
 
-// Reserved reports whether Load.Metadata must not have a name.
-func Reserved(name string) bool { return name == sourceMember || name == titleMember }
+// Reserved reports whether a name is reserved, so that Load.Metadata must not contain it.
+func Reserved(name string) bool { return name == sourceField || name == titleField }
 
 // keyPrefix returns what the keys of a file's passages begin with.
 func (l *Load) keyPrefix(source string) string {
@@ -95,10 +97,10 @@ func (l *Load) keyPrefix(source string) string {
 // passageKey matches the keys of passages.
 var passageKey = regexp.MustCompile(`^[0-9a-f]{32}\.[0-9]{5,}$`)
 
-// Source returns the file that a stored value was loaded from, or "" if it is not a passage.
+// Source returns the file that a stored value was loaded from, or "" if the value is not a passage.
 func Source(key string, metadata map[string]any) (source string) {
 	if passageKey.MatchString(key) {
-		source, _ = metadata[sourceMember].(string)
+		source, _ = metadata[sourceField].(string)
 	}
 	return source
 }
@@ -114,16 +116,19 @@ func FileKey(key string) string {
 	return fileKey
 }
 
-// item is a passage as it is stored.
-type item struct {
+// keyedPassage is a passage as it is stored.
+type keyedPassage struct {
 	key, source string
 	document.Passage
 }
 
-// items gives a file's passages keys that don't depend on their position. A section with one passage
-// is identified by its path, so that an edit replaces it in one write. Other passages add their text.
-func (l *Load) items(d File) (items []item) {
-	prefix, parts, repeats := l.keyPrefix(d.Source), make(map[string]int), make(map[uint64]uint64)
+// items gives a file's passages keys that don't depend on their position. A section with one
+// passage is identified by its path, so that an edit replaces the passage in one write. Other
+// passages are also identified by their text.
+func (l *Load) items(d File) (items []keyedPassage) {
+	prefix := l.keyPrefix(d.Source)
+	parts := make(map[string]int)
+	repeats := make(map[uint64]uint64)
 	for _, p := range d.Passages {
 		parts[p.Section]++
 	}
@@ -134,21 +139,24 @@ func (l *Load) items(d File) (items []item) {
 		}
 		sum := sha256.Sum256([]byte(identity))
 		n := binary.BigEndian.Uint64(sum[:]) >> 11 // 16 digits
-		items = append(items, item{fmt.Sprintf("%s%016d", prefix, n+repeats[n]), d.Source, p})
+		items = append(items, keyedPassage{fmt.Sprintf("%s%016d", prefix, n+repeats[n]), d.Source, p})
 		repeats[n]++
 	}
 	return items
 }
 
-// changes compares the documents with the namespace. It returns the passages to write, those of
-// loaded files first and those of skippable files last, and the passages to delete.
-func (l *Load) changes(ctx context.Context, api API, documents []File) (write, surplus []item, err error) {
-	wanted, present, loaded := make(map[string]document.Passage), make(map[string]bool), make(map[string]int)
+// changes compares the documents with the namespace. It returns the passages to write and the
+// passages to delete. Among the passages to write, files that were loaded before come first, and
+// skippable files last.
+func (l *Load) changes(ctx context.Context, api API, documents []File) (write, surplus []keyedPassage, err error) {
+	wanted := make(map[string]document.Passage)
+	present := make(map[string]bool)
+	loaded := make(map[string]int)
 	for _, d := range documents {
 		present[d.Source] = true
-		for _, one := range l.items(d) {
-			wanted[one.key] = one.Passage
-			write = append(write, one)
+		for _, passage := range l.items(d) {
+			wanted[passage.key] = passage.Passage
+			write = append(write, passage)
 		}
 	}
 	skipped := make(map[string]SkippedFile)
@@ -160,27 +168,28 @@ func (l *Load) changes(ctx context.Context, api API, documents []File) (write, s
 		if err != nil {
 			return nil, nil, err
 		}
-		source, _ := stored.Metadata[sourceMember].(string)
+		source, _ := stored.Metadata[sourceField].(string)
 		if !strings.HasPrefix(stored.Key, l.keyPrefix(source)) {
 			if present[source] {
 				l.Namesakes[source] = true
 			}
-			continue // another load's
+			continue // the value belongs to another load
 		}
 		text := rawjson.TextOrRaw(stored.Value)
-		section, _ := stored.Metadata[sectionMember].(string)
+		section, _ := stored.Metadata[sectionField].(string)
 		former[source] = append(former[source], document.Passage{Section: section, Text: text})
 		loaded[source] = 1
 		skip, isSkipped := skipped[source]
+		prunesCredentials := skip.Credentials && l.Prune
 		switch p, ok := wanted[stored.Key]; {
 		case ok && text == p.Text && reflect.DeepEqual(l.metadataOf(source, p), stored.Metadata):
 			delete(wanted, stored.Key)
 			l.Unchanged++
 		case ok: // overwritten
-		case isSkipped && (!skip.Credentials || !l.Prune) && !present[source]:
+		case isSkipped && !prunesCredentials && !present[source]:
 			l.Outdated[source] = true
 		case present[source] || l.Prune:
-			surplus = append(surplus, item{key: stored.Key, source: source})
+			surplus = append(surplus, keyedPassage{key: stored.Key, source: source})
 		}
 	}
 	if l.WholeDirectory && l.destroysOtherDirectory(former, documents) {
@@ -194,13 +203,14 @@ func (l *Load) changes(ctx context.Context, api API, documents []File) (write, s
 			loaded[d.Source] = -1
 		}
 	}
-	slices.SortStableFunc(write, func(a, b item) int { return loaded[b.source] - loaded[a.source] })
-	return slices.DeleteFunc(write, func(one item) bool { return wanted[one.key].Text == "" }), surplus, nil
+	slices.SortStableFunc(write, func(a, b keyedPassage) int { return loaded[b.source] - loaded[a.source] })
+	write = slices.DeleteFunc(write, func(passage keyedPassage) bool { return wanted[passage.key].Text == "" })
+	return write, surplus, nil
 }
 
 // metadataOf returns a passage's metadata in the client's type. All values are strings.
 func (l *Load) metadataOf(source string, p document.Passage) map[string]any {
-	all := map[string]any{sourceMember: source, titleMember: p.Title, sectionMember: p.Section}
+	all := map[string]any{sourceField: source, titleField: p.Title, sectionField: p.Section}
 	for name, value := range l.Metadata {
 		all[name] = value
 	}
@@ -208,9 +218,9 @@ func (l *Load) metadataOf(source string, p document.Passage) map[string]any {
 }
 
 // putOf returns the change that stores a passage.
-func (l *Load) putOf(one item) client.MemoryChange {
-	metadata := rawjson.MustMarshal(l.metadataOf(one.source, one.Passage))
-	return client.MemoryChange{Key: one.key, Value: rawjson.Quote(one.Text), Metadata: metadata}
+func (l *Load) putOf(passage keyedPassage) client.MemoryChange {
+	metadata := rawjson.MustMarshal(l.metadataOf(passage.source, passage.Passage))
+	return client.MemoryChange{Key: passage.key, Value: rawjson.Quote(passage.Text), Metadata: metadata}
 }
 
 // Store makes the namespace hold the documents. Deletions come last, so that a search never misses a
@@ -238,10 +248,10 @@ func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 		}
 	}
 	waiting := make(map[string]bool) // the files whose turn has not come
-	for _, one := range write {
-		waiting[one.source] = true
+	for _, passage := range write {
+		waiting[passage.source] = true
 	}
-	deletable := func(old item) bool { return !waiting[old.source] }
+	deletable := func(old keyedPassage) bool { return !waiting[old.source] }
 	deleteSurplus := func() error {
 		var keys []string
 		for _, old := range surplus {
@@ -258,8 +268,8 @@ func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 	}
 	for l.Written < len(write) {
 		rest := write[l.Written:]
-		one := rest[0]
-		progress(one.source)
+		passage := rest[0]
+		progress(passage.source)
 
 		applied, err := w.apply(ctx, len(rest), func(i int) client.MemoryChange { return l.putOf(rest[i]) })
 		for _, reached := range rest[:max(applied, 1)] {
@@ -271,11 +281,11 @@ func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 			l.Written += applied
 		case isFull && slices.ContainsFunc(surplus, deletable):
 			err = deleteSurplus()
-		case isFull && l.skippable[one.source]:
+		case isFull && l.skippable[passage.source]:
 			if err := l.withdraw(ctx, w, write); err != nil {
 				return err
 			}
-			write = slices.DeleteFunc(write, func(other item) bool { return other.source == one.source })
+			write = slices.DeleteFunc(write, func(other keyedPassage) bool { return other.source == passage.source })
 			if l.Files > 0 {
 				continue
 			}
@@ -289,13 +299,13 @@ func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 
 // withdraw skips the file that is being written. It deletes the written part, which would keep the
 // quota full for every later load.
-func (l *Load) withdraw(ctx context.Context, w *writer, write []item) error {
+func (l *Load) withdraw(ctx context.Context, w *writer, write []keyedPassage) error {
 	source := write[l.Written].source
 
 	var keys []string
-	for _, one := range write[:l.Written] {
-		if one.source == source {
-			keys = append(keys, one.key)
+	for _, passage := range write[:l.Written] {
+		if passage.source == source {
+			keys = append(keys, passage.key)
 		}
 	}
 	if err := w.deleteAll(ctx, keys, func(count int) { l.Written -= count }); err != nil {
@@ -303,6 +313,8 @@ func (l *Load) withdraw(ctx context.Context, w *writer, write []item) error {
 	}
 
 	l.Files--
-	l.Skipped = append(l.Skipped, SkippedFile{Source: source, Reason: "its passages must fit into the tenant's memory quota"})
+	l.Skipped = append(l.Skipped, SkippedFile{
+		Source: source, Reason: "its passages must fit into the tenant's memory quota",
+	})
 	return nil
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// A batch within these limits fits into one command of the store, with its vectors and usual keys.
+// BatchChanges and BatchBytes limit a batch. A batch within these limits fits into one command of
+// the store, with its vectors and usual keys.
 const (
 	BatchChanges = 250
 	BatchBytes   = 448 << 10
@@ -18,15 +19,17 @@ const (
 // LacksBatches reports whether a batch was refused because the node, or a member of its cluster, is of
 // the previous release.
 func LacksBatches(err error) bool {
-	return fault.Is(err, fault.UnsupportedCapability) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.MethodNotAllowed)
+	return fault.Is(err, fault.UnsupportedCapability) ||
+		fault.Is(err, fault.NotFound) ||
+		fault.Is(err, fault.MethodNotAllowed)
 }
 
 // writer changes a namespace in batches, or value by value in a cluster that has no batches.
 type writer struct {
 	c         *client.Client
 	namespace string
-	// size is the number of changes in the next batch. It shrinks when a batch stops early, so that a load at
-	// its quota doesn't send the same passages many times.
+	// size is the number of changes in the next batch. It shrinks when a batch stops early, so that
+	// a load at its quota doesn't send the same passages many times.
 	size   int
 	singly bool
 }
@@ -35,8 +38,8 @@ func newWriter(c *client.Client, namespace string) *writer {
 	return &writer{c: c, namespace: namespace, size: BatchChanges}
 }
 
-// apply applies some of the first of count changes, and returns how many. That is at least one unless it
-// returns an error, which is about the first change.
+// apply applies the first few of count changes, and returns how many it applied. It applies at
+// least one change unless it returns an error, which is about the first change.
 func (w *writer) apply(ctx context.Context, count int, change func(i int) client.MemoryChange) (int, error) {
 	if w.singly {
 		return w.applyOne(ctx, change(0))
@@ -50,11 +53,12 @@ func (w *writer) apply(ctx context.Context, count int, change func(i int) client
 	}
 
 	applied, err := w.c.BatchMemory(ctx, w.namespace, batch)
+	impossibleCount := applied < 1 || applied > len(batch)
 	switch {
 	case LacksBatches(err):
 		w.singly = true
 		return w.applyOne(ctx, batch[0])
-	case err == nil && (applied < 1 || applied > len(batch)):
+	case err == nil && impossibleCount:
 		return 0, fmt.Errorf("the node reports %d applied changes of %d", applied, len(batch))
 	case applied < len(batch):
 		w.size = max(applied, 1)
@@ -69,7 +73,7 @@ func (w *writer) applyOne(ctx context.Context, change client.MemoryChange) (appl
 		err = w.c.DeleteMemory(ctx, w.namespace, change.Key)
 	} else {
 		var metadata map[string]any
-		_ = json.Unmarshal(change.Metadata, &metadata) // it was encoded from this type
+		_ = json.Unmarshal(change.Metadata, &metadata) // the metadata was encoded from this type
 		_, err = w.c.PutMemory(ctx, w.namespace, change.Key, change.Value, metadata)
 	}
 
@@ -100,7 +104,7 @@ func (w *writer) deleteAll(ctx context.Context, keys []string, deleted func(coun
 	return nil
 }
 
-// Delete deletes the values of keys in a namespace, in batches. A key without a value is no error.
+// Delete deletes the values of keys in a namespace, in batches. A key without a value is not an error.
 func Delete(ctx context.Context, api API, namespace string, keys []string) error {
 	return newWriter(api.With(client.Call{}), namespace).deleteAll(ctx, keys, func(int) {})
 }

@@ -1,5 +1,6 @@
-// Package runcompare selects the runs on which a change of an agent is tested, and compares each with
-// its repetition. The command line and the console share it. It uses only the public API.
+// Package runcompare selects the runs on which a change of an agent is tested, and compares each
+// run with its repetition. The command line and the console share the package. It uses only the
+// public API.
 package runcompare
 
 import (
@@ -38,19 +39,19 @@ type Result struct {
 type Side struct {
 	Output *client.Text     `json:"output"`
 	Error  *client.RunError `json:"error"`
-	// CostUSD is that of the run's own model calls.
+	// CostUSD is the cost of the run's own model calls.
 	CostUSD    float64 `json:"cost_usd"`
 	ModelMS    int64   `json:"model_ms"`
 	DurationMS int64   `json:"duration_ms"`
-	// ToolCalls are the ids of the tools that it called, once for each call.
+	// ToolCalls are the ids of the tools that the run called, once for each call.
 	ToolCalls []string `json:"tool_calls,omitempty"`
 
 	Run *client.Run `json:"-"`
 }
 
-// Read consumes a run's journal to its end, then gets the run, and returns what it did.
+// Read consumes a run's journal to its end, then gets the run, and returns what the run did.
 func Read(journal iter.Seq2[client.Frame, error], get func() (*client.Run, error)) (*Side, error) {
-	one := new(Side)
+	side := new(Side)
 	var journalUSD float64
 	for f, err := range journal {
 		if err != nil {
@@ -64,22 +65,25 @@ func Read(journal iter.Seq2[client.Frame, error], get func() (*client.Run, error
 			Usage     client.Spent `json:"usage"`
 			ToolID    string       `json:"tool_id"`
 		}
-		switch _ = json.Unmarshal(f.Event.Payload, &p); f.Event.Type { // a partner may withhold members
+		_ = json.Unmarshal(f.Event.Payload, &p) // a partner may withhold fields
+		switch f.Event.Type {
 		case "agentos.model.completed":
-			one.ModelMS, journalUSD = one.ModelMS+p.LatencyMS, journalUSD+p.Usage.CostUSD
+			side.ModelMS += p.LatencyMS
+			journalUSD += p.Usage.CostUSD
 		case "agentos.tool.call.completed":
-			one.ToolCalls = append(one.ToolCalls, p.ToolID)
+			side.ToolCalls = append(side.ToolCalls, p.ToolID)
 		}
 	}
 	r, err := get()
 	if err != nil {
 		return nil, err
 	}
-	one.Run, one.Output, one.Error, one.CostUSD = r, r.Output, r.Error, quota.USD(quota.NUSD(journalUSD))
+	side.Run, side.Output, side.Error = r, r.Output, r.Error
+	side.CostUSD = quota.USD(quota.NUSD(journalUSD))
 	if r.CompletedAt != nil {
-		one.DurationMS = r.CompletedAt.Sub(r.CreatedAt).Milliseconds()
+		side.DurationMS = r.CompletedAt.Sub(r.CreatedAt).Milliseconds()
 	}
-	return one, nil
+	return side, nil
 }
 
 // Compare sets the outcome. recorded says that the repetition was a replay, whose calls are comparable.
@@ -94,12 +98,14 @@ func (r *Result) Compare(recorded bool) {
 	switch e := after.Error; {
 	case e != nil && e.Details["reason"] == "replay_diverged" && e.Details["refusal"] != nil:
 		r.Outcome = Diverged
-		r.Reason = fmt.Sprintf("the definition doesn't allow %s: %v", describeCall(e.Details["call"]), e.Details["refusal"])
+		r.Reason = fmt.Sprintf("the definition doesn't allow %s: %v",
+			describeCall(e.Details["call"]), e.Details["refusal"])
 	case e != nil && e.Details["reason"] == "replay_diverged" && before.Error != nil && e.Details["recorded"] == nil:
 		r.Outcome, r.Reason = Skipped, FailedEarly
 	case e != nil && e.Details["reason"] == "replay_diverged":
 		call, instead := describeCall(e.Details["call"]), describeCall(e.Details["recorded"])
-		if r.Outcome, r.Reason = Diverged, call+" instead of "+instead; call == instead {
+		r.Outcome, r.Reason = Diverged, call+" instead of "+instead
+		if call == instead {
 			r.Reason = "the definition doesn't allow " + call
 		}
 	case e != nil && before.Error != nil && e.Code == before.Error.Code && recorded:
@@ -134,8 +140,9 @@ func sameAnswer(a, b *client.Text) bool {
 		return x.Name == y.Name && approval.SameInput(x.Arguments, y.Arguments)
 	}
 	sameValue := len(a.Value) > 0 && approval.SameInput(a.Value, b.Value)
-	return (a.Text == b.Text || sameValue) && slices.EqualFunc(a.ToolCalls, b.ToolCalls, sameCall)
+	sameOutput := a.Text == b.Text || sameValue
+	return sameOutput && slices.EqualFunc(a.ToolCalls, b.ToolCalls, sameCall)
 }
 
-// FailedEarly is the reason for skipping a run whose replay got further than it did.
+// FailedEarly is the reason for skipping a run whose replay got further than the run did.
 const FailedEarly = "it failed before its next call had a result"

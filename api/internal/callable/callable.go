@@ -1,5 +1,5 @@
-// Package callable lists the agents for which a tenant can create runs: its own agents, and those of
-// other organisations to which its routes lead.
+// Package callable lists the agents for which a tenant can create runs: the tenant's own agents,
+// and the agents of other organisations to which its routes lead.
 package callable
 
 import (
@@ -19,8 +19,9 @@ import (
 // Agent is an agent for which a tenant can create runs.
 type Agent struct {
 	ID string
-	// Details are those of the tenant's own definition, or else those of the offer in use, which
-	// are a partner's text. Of any other agent elsewhere only the name is known, which is its id.
+	// Details come from the tenant's own definition, or else from the offer in use, in which case
+	// they are a partner's text. Of any other agent elsewhere only the name is known, which is the
+	// agent's id.
 	agent.Details
 	// Organization hosts the agent; it is empty if the tenant has its own definition.
 	Organization string
@@ -30,8 +31,8 @@ type Agent struct {
 	Version string
 }
 
-// List lists by id the tenant's agents that aren't inactive, and the agents elsewhere to
-// which its routes lead. A member gets only those that its credential lists.
+// List lists by id the tenant's agents that aren't inactive, and the agents elsewhere to which the
+// tenant's routes lead. A member gets only the agents that its credential lists.
 func List(
 	ctx context.Context, catalog *agent.Catalog, placer *placement.Placer, auth *tenancy.Auth,
 ) ([]Agent, error) {
@@ -44,7 +45,8 @@ func List(
 		}
 		for i := range page {
 			if a := &page[i]; a.Status != agent.Inactive {
-				list, own[a.ID] = append(list, ofOwn(a)), true
+				list = append(list, ofOwn(a))
+				own[a.ID] = true
 			}
 		}
 		cursor = next
@@ -63,10 +65,12 @@ func List(
 	return list, nil
 }
 
-// Own returns an agent that the tenant has defined, or nil if there is none or it's inactive.
+// Own returns an agent that the tenant has defined. It returns nil if the agent doesn't exist, is
+// inactive, or may not be run by the caller.
 func Own(ctx context.Context, catalog *agent.Catalog, auth *tenancy.Auth, agentID string) (*Agent, error) {
 	a, _, err := catalog.GetAgent(ctx, storage.Read{}, auth.TenantID, agentID)
-	if fault.Is(err, fault.NotFound) || err == nil && a.Status == agent.Inactive || !ownership.MayRun(auth, agentID) {
+	inactive := err == nil && a.Status == agent.Inactive
+	if fault.Is(err, fault.NotFound) || inactive || !ownership.MayRun(auth, agentID) {
 		return nil, nil
 	}
 	if err != nil {
@@ -79,6 +83,7 @@ func ofOwn(a *agent.Agent) Agent {
 	return Agent{ID: a.ID, Details: a.Details(), CreatedAt: a.CreatedAt, Version: a.Version}
 }
 
+// OfRemote describes an agent that another organisation hosts. r must have at least one host.
 func OfRemote(r *placement.RemoteAgent) Agent {
 	a := Agent{ID: r.AgentID, Organization: r.Hosts[0].Organization, Version: r.Version}
 	a.Kind, a.Name = agent.KindAgent, r.AgentID

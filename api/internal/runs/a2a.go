@@ -17,10 +17,11 @@ import (
 
 // A2A speaks the Agent2Agent protocol.
 type A2A interface {
-	// Card returns the card of an agent that answers at url. outside is nil unless the agent is
+	// Card returns the card of an agent that is served at url. outside is nil unless the agent is
 	// known to call only an outside agent.
 	Card(a *agent.Agent, outside *agent.Outside, url string) any
-	// Answer answers a request. It returns when there is a result, for which the client may have to wait as long as a run goes on.
+	// Answer responds to a request. It returns when there is a result, for which the client may
+	// have to wait as long as a run goes on.
 	Answer(ctx context.Context, r *A2ARequest) *A2AAnswer
 	// Acts reports whether a method of any version may start or change a run.
 	Acts(method string) bool
@@ -31,45 +32,51 @@ type A2ARequest struct {
 	RPCRequest
 	// Malformed is set if the body is not a valid request.
 	Malformed *RPCError
-	// Version is the header A2A-Version, and After the header Last-Event-ID: the events up to this one are known.
+	// Version is the header A2A-Version, and After is the header Last-Event-ID: the client knows
+	// the events up to that id.
 	Version string
 	After   uint64
 	AgentID string
-	// TenantID and PrincipalID are whom the credential belongs to.
+	// TenantID and PrincipalID identify the owner of the credential.
 	TenantID    string
 	PrincipalID string
 	// MayApprove says that the credential has the scope calls:approve.
 	MayApprove bool
 	// Whole says that a stream has the answer in one piece, when it is complete.
 	Whole bool
-	// AsText says that an answer by a schema is JSON in a text part, because some frameworks ignore data parts.
+	// AsText says that an answer by a schema is JSON in a text part, because some frameworks ignore
+	// data parts.
 	AsText bool
-	// API makes calls of /v1 with the credential of the request. All that a request leads to is done by them.
+	// API makes calls of /v1 with the credential of the request. These calls do everything that the
+	// request causes.
 	API http.RoundTripper
 	// Briefs and Journal read the tenant's runs in ways that /v1 lacks. They check no scope, so a call
 	// of API has to show first that the credential may read runs.
 	Briefs  func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error)
 	Journal func(ctx context.Context, runID string, each func(frames []byte) error) error
-	// Release gives back the memory that is reserved for Params, which must be dropped before. It may be called several times.
+	// Release gives back the memory that is reserved for Params, which must be dropped first.
+	// Release may be called several times.
 	Release func()
 }
 
-// A2AAnswer is what a client gets: either Body, which is JSON, or Stream.
+// A2AAnswer is the response that a client gets: either Body, which is JSON, or Stream.
 type A2AAnswer struct {
 	Body []byte
-	// RetryAfter, if positive, is how long the client should wait before it sends the request again.
+	// RetryAfter, if positive, is how long the client should wait before it sends the request
+	// again.
 	RetryAfter time.Duration
 	// Overloaded says that the run was refused for overload, so the status is 429.
 	Overloaded bool
-	// Stream sends the frames of an event stream to its end. An error means that it was cut off.
+	// Stream sends the frames of an event stream to its end. An error means that the stream was cut
+	// off.
 	Stream func(ctx context.Context, send func(frames []byte) error) error
 }
 
-// a2aSilence is how long a stream for a client of the Agent2Agent protocol is silent before it gets a comment, so that nothing on the way takes
-// it for dead.
+// a2aSilence is how long a stream for a client of the Agent2Agent protocol may be silent before it
+// gets a comment, so that nothing on the way takes the stream for dead.
 const a2aSilence = 3 * time.Second
 
-// CallAgent answers a request of the Agent2Agent protocol.
+// CallAgent responds to a request of the Agent2Agent protocol.
 func (h Handler) CallAgent() error {
 	agentID, err := h.PathID("agent_id")
 	if err != nil {
@@ -104,7 +111,8 @@ func (h Handler) CallAgent() error {
 
 	in := A2ARequest{
 		RPCRequest: message, Malformed: malformed, After: after,
-		Version: h.Request.Header.Get("A2A-Version"), AgentID: agentID, TenantID: h.Auth.TenantID, PrincipalID: h.Auth.Principal.ID,
+		Version: h.Request.Header.Get("A2A-Version"), AgentID: agentID,
+		TenantID: h.Auth.TenantID, PrincipalID: h.Auth.Principal.ID,
 		MayApprove: h.Auth.Has(tenancy.CallsApprove),
 		Whole:      served.whole || h.wantsWhole(),
 		AsText:     h.wantsWhole(),
@@ -151,7 +159,8 @@ func (h Handler) readJournal(ctx context.Context, runID string, each func(frames
 	}
 }
 
-// a2aStream responds with the events that stream sends. If it is cut off, so is the response, and the client can subscribe again.
+// a2aStream responds with the events that stream sends. If the stream is cut off, so is the
+// response, and the client can subscribe again.
 func (h Handler) a2aStream(stream func(context.Context, func([]byte) error) error) error {
 	ctx, cancel := context.WithCancel(h.Context())
 	defer cancel()

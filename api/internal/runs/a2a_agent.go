@@ -15,18 +15,20 @@ type a2aAgent struct {
 	*agent.Agent
 	// outside is set if the agent only calls an outside agent, as far as that is known.
 	outside *agent.Outside
-	// modified is when the contents of its card last changed.
+	// modified is when the contents of the agent's card last changed.
 	modified time.Time
-	// whole says that its streams have each answer in one piece, at every address.
+	// whole says that the agent's streams have each answer in one piece, at every address.
 	whole bool
 }
 
-// isOffered reports whether clients of the Agent2Agent protocol may use an agent, if they have a credential of its tenant.
+// isOffered reports whether clients of the Agent2Agent protocol may use an agent, if they have a
+// credential of the agent's tenant.
 func isOffered(a *agent.Agent) bool { return a.A2A != "" }
 
 func isPublic(a *agent.Agent) bool { return a.A2A == agent.Public }
 
-// shownAgent returns a tenant's own agent if it is shown, or else one that the caller buys.
+// shownAgent returns a tenant's own agent if shown accepts it, or else an agent that the caller
+// buys.
 func (h Handler) shownAgent(tenantID, agentID string, shown func(*agent.Agent) bool) (*a2aAgent, uint64, error) {
 	none := fault.New(fault.NotFound, "Agent not found, or not available over the Agent2Agent protocol.")
 	if !id.Valid(tenantID) || !id.Valid(agentID) {
@@ -46,7 +48,7 @@ func (h Handler) shownAgent(tenantID, agentID string, shown func(*agent.Agent) b
 		return &a2aAgent{Agent: own, modified: own.UpdatedAt}, index, nil
 	}
 
-	if h.Auth == nil { // otherwise TenantID is the caller's
+	if h.Auth == nil { // otherwise tenantID is the caller's
 		return nil, 0, none
 	}
 
@@ -58,7 +60,7 @@ func (h Handler) shownAgent(tenantID, agentID string, shown func(*agent.Agent) b
 }
 
 // boughtAgent describes an agent whose offer the caller's tenant has accepted, or returns nil.
-// hidden says that the tenant has an agent with the same id, and doesn't offer that.
+// hidden says that the tenant has its own agent with the same id, and doesn't offer that agent.
 func (h Handler) boughtAgent(agentID string, hidden bool) (*a2aAgent, error) {
 	r, err := h.services.Placement.RemoteAgent(h.Context(), h.Auth, agentID)
 	if err != nil || r == nil || r.Pinned == nil {
@@ -77,7 +79,8 @@ func (h Handler) boughtAgent(agentID string, hidden bool) (*a2aAgent, error) {
 	return &a2aAgent{Agent: described, outside: r.Pinned.Outside, modified: h.Start, whole: !r.WithinCluster}, nil
 }
 
-// readOutside completes one of a tenant's own agents with what the pinned card of its only tool says.
+// readOutside completes one of a tenant's own agents with what the pinned card of the agent's only
+// tool says.
 func (h Handler) readOutside(tenantID string, a *a2aAgent) error {
 	if a.OnlyTool == "" {
 		return nil

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// cardMaxAge is how long a cache may serve a card, also one that was withdrawn, in seconds.
+	// cardMaxAge is how many seconds a cache may serve a card, even a card that was withdrawn.
 	cardMaxAge = 60
 	// maxCardTenants is how many tenants a request without a credential may cause to be searched.
 	maxCardTenants = 500
@@ -42,8 +42,8 @@ func (h Handler) AgentCard() error {
 	return h.replyCard(h.Auth.TenantID, agentID, isOffered)
 }
 
-// AnonymousCard is AgentCard for a caller without a credential, whose tenant is unknown. It responds
-// if exactly one tenant has a public agent with the id.
+// AnonymousCard is AgentCard for a caller without a credential, whose tenant is unknown. It
+// responds with a card if exactly one tenant has a public agent with the id.
 func (h Handler) AnonymousCard() error {
 	agentID := h.Params.ByName("agent_id")
 	publicPath := strings.Replace(h.Route.Template, "{agent_id}", "TENANT/AGENT", 1)
@@ -71,7 +71,8 @@ func (h Handler) AnonymousCard() error {
 	return h.replyCard(owners[0], agentID, isPublic)
 }
 
-// replyCard responds with the card of an agent, or as if there were none unless it is shown.
+// replyCard responds with the card of an agent. Unless shown accepts the agent, it responds as if
+// the agent didn't exist.
 func (h Handler) replyCard(tenantID, agentID string, shown func(*agent.Agent) bool) error {
 	a, index, err := h.shownAgent(tenantID, agentID, shown)
 	if err != nil {

@@ -11,11 +11,12 @@ import (
 	"github.com/nexixai/agentos/model"
 )
 
-// maxFunctions is the most functions that OpenAI takes in a request.
+// maxFunctions is the largest number of functions that OpenAI accepts in a request.
 const maxFunctions = 128
 
-// functionWarnings warns of an agent that offers its model too many functions. It is not part of
-// OfAgent, which fail 'apply --strict', because other providers take more.
+// functionWarnings warns of an agent that offers its model too many functions. Other providers
+// accept more, so this is not part of warnings.Finder.OfAgent, whose warnings fail 'apply
+// --strict'.
 func (h Handler) functionWarnings(a *agent.Agent) []string {
 	caller, err := h.ModelCaller()
 	if err != nil || a.OnlyTool != "" {
@@ -41,11 +42,13 @@ func (h Handler) functionWarnings(a *agent.Agent) []string {
 		"more than %d. In tool_ids, name single operations instead of whole servers.", len(functions), maxFunctions)}
 }
 
-// agentImpact warns of what a stored agent means for buyers, members and its model. before may be nil.
+// agentImpact warns of what a stored agent means for buyers, for members and for the agent's model.
+// before may be nil.
 func (h Handler) agentImpact(before, after *agent.Agent) []string {
 	change := impact.Change{AgentID: after.ID}
 	if before != nil {
-		change.Schema = schemaReplaced(before.InputSchema, after.InputSchema) || schemaReplaced(before.OutputSchema, after.OutputSchema)
+		change.Schema = schemaReplaced(before.InputSchema, after.InputSchema) ||
+			schemaReplaced(before.OutputSchema, after.OutputSchema)
 	}
 
 	found := h.warnings().OfImpact(h.Auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
@@ -72,8 +75,8 @@ func schemaReplaced(before, after json.RawMessage) bool {
 	return !reflect.DeepEqual(a, b)
 }
 
-// toolSupportWarnings warns of an agent with tools whose model can't call them. Like functionWarnings,
-// it doesn't fail 'apply --strict', because the operator chooses a tier's models.
+// toolSupportWarnings warns of an agent that has tools although its model can't call tools. Like
+// functionWarnings, it doesn't fail 'apply --strict', because the operator chooses a tier's models.
 func (h Handler) toolSupportWarnings(a *agent.Agent) []string {
 	caller, err := h.ModelCaller()
 	if err != nil || a.OnlyTool != "" || len(a.ToolIDs) == 0 {
@@ -82,7 +85,8 @@ func (h Handler) toolSupportWarnings(a *agent.Agent) []string {
 	caller.AgentID = a.ID
 
 	try := &model.ChatRequest{
-		ModelRef: a.ModelRef, Messages: []model.Message{{Role: "user", Content: "?"}}, Tools: []model.Tool{{Name: "tool"}},
+		ModelRef: a.ModelRef, Messages: []model.Message{{Role: "user", Content: "?"}},
+		Tools: []model.Tool{{Name: "tool"}},
 	}
 	explained, err := h.services.Models.Explain(h.Context(), caller, try)
 	if err != nil {
@@ -97,5 +101,7 @@ func (h Handler) toolSupportWarnings(a *agent.Agent) []string {
 }
 
 func failsOnTools(c model.Considered) bool {
-	return slices.ContainsFunc(c.Reasons, func(r model.Reason) bool { return !r.OK && r.Check == "input:"+model.InputTools })
+	return slices.ContainsFunc(c.Reasons, func(r model.Reason) bool {
+		return !r.OK && r.Check == "input:"+model.InputTools
+	})
 }

@@ -27,10 +27,11 @@ func (h Handler) Agents() request.Resource[agent.Agent, agent.Agent] {
 		Updated: func(v *agent.Agent) time.Time { return v.UpdatedAt },
 		Owner:   func(a *agent.Agent) (id, tenantID *string) { return &a.ID, &a.TenantID },
 		Check: func(a *agent.Agent) error {
-			return h.DecodeStoredPart("agent.run_defaults", a.RunDefaults, new(agent.RunDefaults), func() json.RawMessage {
+			storedDefaults := func() json.RawMessage {
 				stored, _ := request.StoredOrNil(h.Call, a.ID, h.services.Catalog.GetAgent)
 				return cmp.Or(stored, new(agent.Agent)).RunDefaults
-			})
+			}
+			return h.DecodeStoredPart("agent.run_defaults", a.RunDefaults, new(agent.RunDefaults), storedDefaults)
 		},
 		Warnings: h.warnings().OfAgent, WarnsOnGet: true, Consequences: h.agentImpact, Plan: h.agentPlanner(),
 	}
@@ -49,17 +50,21 @@ func (h Handler) keptOfAgent(agentID string, stored *agent.Agent) (_ any, err er
 	return kept, err
 }
 
+// ListRevisions responds with a page of an agent's revisions.
 func (h Handler) ListRevisions() error {
 	agentID, err := h.PathID("agent_id")
 	if err != nil {
 		return err
 	}
-	return request.ListPage(h.Call, "revisions", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]agent.Agent, string, uint64, error) {
+	list := func(
+		ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+	) ([]agent.Agent, string, uint64, error) {
 		return h.services.Catalog.ListRevisions(ctx, r, tenantID, agentID, cursor, limit)
-	})
+	}
+	return request.ListPage(h.Call, "revisions", list)
 }
 
-// RevertAgent makes an agent what it was in a former revision.
+// RevertAgent restores a former revision of an agent.
 func (h Handler) RevertAgent() error {
 	agentID, err := h.PathID("agent_id")
 	if err != nil {
@@ -72,7 +77,8 @@ func (h Handler) RevertAgent() error {
 		return err
 	}
 
-	before, _, _ := h.services.Catalog.GetAgent(h.Context(), storage.Read{}, h.Auth.TenantID, agentID) // only for the warnings
+	// The former definition is needed only for the warnings.
+	before, _, _ := h.services.Catalog.GetAgent(h.Context(), storage.Read{}, h.Auth.TenantID, agentID)
 	a, index, err := h.services.Catalog.RevertAgent(h.Context(), h.Actor(), agentID, to.Revision)
 	if err != nil {
 		return h.hostedBy(agentID, err)

@@ -16,7 +16,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// listedAgent is either an agent of this cluster, or one hosted elsewhere that runs can be routed to, which is read-only here.
+// listedAgent is either an agent of this cluster, or an agent that is hosted elsewhere and to which
+// runs can be routed. A hosted agent is read-only here.
 type listedAgent struct {
 	own    *agent.Agent
 	hosted *hostedAgent
@@ -50,7 +51,8 @@ type hostedAgent struct {
 
 func (h Handler) hostedAgent(remote *placement.RemoteAgent) *hostedAgent {
 	a := &hostedAgent{
-		ID: remote.AgentID, TenantID: h.Auth.TenantID, Name: remote.AgentID, Version: remote.Version, Status: agent.Active, HostedBy: remote.Hosts,
+		ID: remote.AgentID, TenantID: h.Auth.TenantID, Name: remote.AgentID, Version: remote.Version,
+		Status: agent.Active, HostedBy: remote.Hosts,
 	}
 	if remote.Pinned != nil {
 		a.OfferName = remote.Pinned.Name
@@ -58,7 +60,8 @@ func (h Handler) hostedAgent(remote *placement.RemoteAgent) *hostedAgent {
 	return a
 }
 
-// GetAgent responds with an agent of this cluster, or else with what is known about one that runs can be routed to.
+// GetAgent responds with an agent of this cluster, or else with what is known about a hosted agent
+// to which runs can be routed.
 func (h Handler) GetAgent() error {
 	if h.Auth.Owner() != "" {
 		return h.getMemberAgent()
@@ -77,7 +80,8 @@ func (h Handler) GetAgent() error {
 	}
 }
 
-// hostedBy returns err, unless the agent is hosted elsewhere and appears in the tenant's lists: then the error says who hosts it.
+// hostedBy returns err, unless the agent is hosted elsewhere and appears in the tenant's lists:
+// then the error says who hosts the agent.
 func (h Handler) hostedBy(agentID string, err error) error {
 	if !fault.Is(err, fault.NotFound) {
 		return err
@@ -90,7 +94,8 @@ func (h Handler) hostedBy(agentID string, err error) error {
 		agentID, hosted.Hosts[0].Organization)
 }
 
-// ListAgents lists the agents of this cluster, together with those hosted elsewhere that runs can be routed to.
+// ListAgents lists the agents of this cluster, together with the agents that are hosted elsewhere
+// and to which runs can be routed.
 func (h Handler) ListAgents() error {
 	if h.Auth.Owner() != "" {
 		return h.listMemberAgents()
@@ -102,7 +107,10 @@ func (h Handler) ListAgents() error {
 	if len(hosted) == 0 {
 		return h.Agents().ServeList(h.Call)
 	}
-	return request.ListPage(h.Call, "agents", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]listedAgent, string, uint64, error) {
+
+	list := func(
+		ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+	) ([]listedAgent, string, uint64, error) {
 		after, err := tenancy.ParseCursor(cursor, tenantID, "agents", "")
 		if err != nil {
 			return nil, "", 0, err
@@ -117,7 +125,11 @@ func (h Handler) ListAgents() error {
 		}
 		for i := range hosted {
 			name := hosted[i].AgentID
-			within := name > after && (next == "" || name < own[len(own)-1].ID) // later ones belong to the next page
+			if name <= after {
+				continue
+			}
+
+			within := next == "" || name < own[len(own)-1].ID // later agents belong to the next page
 			if within && !slices.ContainsFunc(own, func(a agent.Agent) bool { return a.ID == name }) {
 				page = append(page, listedAgent{hosted: h.hostedAgent(&hosted[i])})
 			}
@@ -128,5 +140,6 @@ func (h Handler) ListAgents() error {
 			next = tenancy.Cursor(tenantID, "agents", "", page[limit-1].id())
 		}
 		return page, next, index, nil
-	})
+	}
+	return request.ListPage(h.Call, "agents", list)
 }

@@ -16,12 +16,13 @@ import (
 
 func errMisplacedApproval(path string) error {
 	return fault.Invalid(path,
-		"The field %q is not supported. To require approval, set \"approval\" on the tool, or tooling.require_approval on "+
-			"the run. For one tool of an MCP server or a REST API, set config.tools.NAME.approval.", path)
+		"The field %q is not supported. To require approval, set \"approval\" on the tool, or "+
+			"tooling.require_approval on the run. For one tool of an MCP server or a REST API, set "+
+			"config.tools.NAME.approval.", path)
 }
 
-// checkIndentedApproval refuses a tool's approval that is indented too far, under a member that
-// takes any name.
+// checkIndentedApproval refuses a tool's approval that is indented too far, into an object that
+// accepts fields of any name.
 func checkIndentedApproval(t *agent.Tool) error {
 	type setting struct {
 		Approval string `json:"approval"`
@@ -33,7 +34,7 @@ func checkIndentedApproval(t *agent.Tool) error {
 			Schema setting `json:"input_schema"`
 		} `json:"operations"`
 	}
-	_ = json.Unmarshal(t.Config, &config) // members of other types are skipped
+	_ = json.Unmarshal(t.Config, &config) // fields of other types are skipped
 	for i, o := range config.Operations {
 		if t.Kind == agent.KindREST && o.Schema.Approval == agent.Always {
 			return errMisplacedApproval(fmt.Sprintf("tool.config.operations[%d].input_schema.approval", i))
@@ -59,9 +60,9 @@ func (h Handler) checkScheduleApprovals(v *schedule.Schedule) error {
 	return h.CheckRequiredApprovals("schedule.run_request.", req.AgentID, req.Tooling.RequireApproval)
 }
 
-// CheckRequiredApprovals refuses an entry of tooling.require_approval that names no tool. Children
-// inherit the list, so it passes if the run or one below it may go to another organisation, whose
-// tools are unknown here. prefix locates the run request in the body.
+// CheckRequiredApprovals refuses an entry of tooling.require_approval that names no tool. Child
+// runs inherit the list, so an entry passes if the run or one of its descendants may go to another
+// organisation, whose tools are unknown here. prefix locates the run request in the body.
 func (h Handler) CheckRequiredApprovals(prefix, agentID string, toolIDs []string) error {
 	for i, toolID := range toolIDs {
 		if h.Planned.HasTool(toolID) {
@@ -69,9 +70,12 @@ func (h Handler) CheckRequiredApprovals(prefix, agentID string, toolIDs []string
 		}
 		t, _, err := h.services.Catalog.GetTool(h.Context(), storage.Read{}, h.Auth.TenantID, toolID)
 		// A peer or a member must not learn which other tools the tenant has.
-		if fault.Is(err, fault.NotFound) || err == nil && (h.Peer != nil || h.Auth.Owner() != "") && t.Kind != tool.KindBuiltin {
+		restricted := h.Peer != nil || h.Auth.Owner() != ""
+		hidden := err == nil && restricted && t.Kind != tool.KindBuiltin
+		if fault.Is(err, fault.NotFound) || hidden {
 			var possible bool
-			if possible, err = h.mayHaveTool(agentID, cmp.Or(t, &agent.Tool{ID: toolID})); err == nil && !possible {
+			possible, err = h.mayHaveTool(agentID, cmp.Or(t, &agent.Tool{ID: toolID}))
+			if err == nil && !possible {
 				err = fault.Invalid(fmt.Sprintf("%stooling.require_approval[%d]", prefix, i),
 					"Unknown tool %.200q in require_approval; see GET /v1/tools for the available tools.", toolID)
 			}
@@ -83,12 +87,13 @@ func (h Handler) CheckRequiredApprovals(prefix, agentID string, toolIDs []string
 	return nil
 }
 
-// mayHaveTool reports whether an agent, or one that it can call, names the tool or isn't certain to
-// run in this cluster.
+// mayHaveTool reports whether an agent, or any agent that it can call, names the tool or isn't
+// certain to run in this cluster.
 func (h Handler) mayHaveTool(agentID string, wanted *agent.Tool) (bool, error) {
 	seen := map[string]bool{agentID: true}
 	for next := []string{agentID}; len(next) > 0; next = next[1:] {
-		if hosted, err := h.services.Placement.RemoteAgent(h.Context(), h.Auth, next[0]); err != nil || hosted != nil {
+		hosted, err := h.services.Placement.RemoteAgent(h.Context(), h.Auth, next[0])
+		if err != nil || hosted != nil {
 			return true, err
 		}
 		a, _, err := h.services.Catalog.GetAgent(h.Context(), storage.Read{}, h.Auth.TenantID, next[0])

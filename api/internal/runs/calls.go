@@ -9,13 +9,16 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
+// ListCalls responds with a page of the tool calls that wait for an outcome.
 func (h Handler) ListCalls() error {
 	read, cursor, limit, err := h.Page()
 	if err != nil {
 		return err
 	}
-	f := query.CallFilter{Needs: run.Needs(h.Query.Get("needs")), RunID: h.Query.Get("run_id"), AgentID: h.Query.Get("agent_id")}
-	f.Owner = h.Auth.Owner()
+	f := query.CallFilter{
+		Needs: run.Needs(h.Query.Get("needs")), RunID: h.Query.Get("run_id"), AgentID: h.Query.Get("agent_id"),
+		Owner: h.Auth.Owner(),
+	}
 	calls, next, index, err := h.services.RunQueries.ListCalls(h.Context(), read, h.Auth.TenantID, f, cursor, limit)
 	for i := range calls {
 		if by := calls[i].RequestedBy; by != nil && !h.Auth.SeesPrincipal(by.PrincipalID) {
@@ -25,6 +28,7 @@ func (h Handler) ListCalls() error {
 	return h.Result(index, err, http.StatusOK, reply.List("calls", calls), reply.Cursor(next))
 }
 
+// ResolveCall gives a waiting tool call its outcome.
 func (h Handler) ResolveCall() error {
 	runID, callID, outcome, err := h.ReadOutcome()
 	if err != nil {

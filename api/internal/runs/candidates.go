@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// TryAgent creates a run with its own definition.
+// TryAgent creates a run with the agent definition that the request contains.
 func (h Handler) TryAgent() error {
 	agentID, err := h.PathID("agent_id")
 	if err != nil {
@@ -79,7 +79,9 @@ func (h Handler) ReplayRun() error {
 	if err := h.DecodeOptionalBody(&body); err != nil {
 		return err
 	}
-	req := replay.Request{LooseTools: body.Replay.LooseTools, MaxCostUSD: body.Replay.MaxCostUSD, IdempotencyKey: h.IdempotencyKey}
+	req := replay.Request{
+		LooseTools: body.Replay.LooseTools, MaxCostUSD: body.Replay.MaxCostUSD, IdempotencyKey: h.IdempotencyKey,
+	}
 	if isSet(body.Replay.Agent) {
 		source, _, err := h.services.RunQueries.Get(h.Context(), storage.Read{}, h.Auth.TenantID, runID)
 		if err != nil {

@@ -13,7 +13,7 @@ func (h Handler) RunEvents() error {
 		return err
 	}
 	follow := h.services.Events.Follow
-	if h.Peer != nil { // it's the peer that has forwarded the run
+	if h.Peer != nil { // the caller is the peer that has forwarded the run
 		follow = h.services.Events.FollowForPeer
 	}
 	cursor, err := follow(h.Context(), read, h.Auth.TenantID, runID, after)

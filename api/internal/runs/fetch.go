@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// FetchCalls gives a tool worker its calls. The request may wait for one, until the node drains.
+// FetchCalls gives a tool worker its calls. The request may wait for a call, until the node drains.
 func (h Handler) FetchCalls() error {
 	var f toolqueue.Fetch
 	if err := h.DecodeObject("fetch", &f); err != nil {
@@ -37,19 +37,21 @@ func (h Handler) FetchCalls() error {
 	defer context.AfterFunc(h.Context(), place.Cancel)()
 	got, index, err := h.services.ToolQueue.FetchCalls(place.Context, h.Auth.TenantID, f, allowed)
 	if err != nil && h.Context().Err() == nil && place.Context.Err() != nil {
-		return fault.New(fault.Unavailable, "This node is stopping; try another node.").With("service", "node").After(time.Second)
+		return fault.New(fault.Unavailable, "This node is stopping; try another node.").
+			With("service", "node").After(time.Second)
 	}
 	if err != nil {
 		return err
 	}
-	members := append(make([]reply.Field, 0, 4), reply.List("calls", got.Calls), reply.List("canceled", got.Canceled))
+	fields := append(make([]reply.Field, 0, 4),
+		reply.List("calls", got.Calls), reply.List("canceled", got.Canceled))
 	if f.Sessions != nil {
-		members = append(members, reply.List("ended", got.Ended))
+		fields = append(fields, reply.List("ended", got.Ended))
 	}
 	if f.ListTools {
-		members = append(members, reply.List("tools", tools))
+		fields = append(fields, reply.List("tools", tools))
 	}
-	return h.Result(index, nil, http.StatusOK, members...)
+	return h.Result(index, nil, http.StatusOK, fields...)
 }
 
 // queueTool is what a worker may know of a tool that it serves.

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
+// CreateFile stores the request's body as a file.
 func (h Handler) CreateFile() error {
 	if kind := h.Request.Header.Get("Content-Type"); strings.HasPrefix(strings.ToLower(kind), "multipart/") {
 		return fault.New(fault.UnsupportedMediaType,
@@ -28,7 +29,8 @@ func (h Handler) CreateFile() error {
 		return err
 	}
 	f, replayed, index, err := h.services.Files.Create(h.Context(), h.Actor(), file.Upload{
-		Name: h.Query.Get("name"), MediaType: h.Request.Header.Get("Content-Type"), Size: h.Request.ContentLength, Body: body,
+		Name: h.Query.Get("name"), MediaType: h.Request.Header.Get("Content-Type"),
+		Size: h.Request.ContentLength, Body: body,
 	})
 	if err != nil {
 		return err
@@ -37,20 +39,26 @@ func (h Handler) CreateFile() error {
 	return h.Result(index, nil, h.Posted(replayed), reply.Of("file", f))
 }
 
+// ListFiles responds with a page of the files that the caller may see.
 func (h Handler) ListFiles() error {
-	return request.ListPage(h.Call, "files", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]file.File, string, uint64, error) {
+	list := func(
+		ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+	) ([]file.File, string, uint64, error) {
 		return h.services.Files.ListOwned(ctx, r, tenantID, h.Auth.Owner(), cursor, limit)
-	})
+	}
+	return request.ListPage(h.Call, "files", list)
 }
 
+// GetFile responds with the metadata of a file.
 func (h Handler) GetFile() error {
 	return request.GetOne(h.Call, "file", "file_id", h.services.Files.Get)
 }
 
+// DeleteFile deletes a file.
 func (h Handler) DeleteFile() error { return h.DeleteOne("file_id", h.services.Files.Delete) }
 
-// FileContent sends a file's bytes. Whoever uploaded them may have been anybody, so browsers are told to save them, and neither to guess what
-// they are nor to execute them.
+// FileContent sends a file's bytes. Anybody may have uploaded the file, so browsers are told to
+// save it, and neither to guess its type nor to execute it.
 func (h Handler) FileContent() error {
 	name, read, err := h.ReadOne("file_id")
 	if err != nil {
@@ -85,7 +93,7 @@ func (h Handler) FileContent() error {
 	return nil
 }
 
-// fileHeaders begins the response with a file's bytes.
+// fileHeaders sets the headers of a response that has a file's bytes.
 func (h Handler) fileHeaders(f *file.File) {
 	h.SetStandardHeaders()
 	header := h.Writer.Header()

@@ -44,7 +44,8 @@ func (h Handler) ReadForward() (req *forward.Request, agentID string, create run
 	if raw := bytes.TrimSpace(f.Run); len(raw) == 0 || raw[0] != '{' {
 		return nil, "", create, fault.Invalid("forward.run_request", "forward.run_request is required.")
 	}
-	if err := h.CheckKnownFields("forward.run_request", f.Run, new(addressedRequest), request.Ignorable("forward.run_request")); err != nil {
+	ignorable := request.Ignorable("forward.run_request")
+	if err := h.CheckKnownFields("forward.run_request", f.Run, new(addressedRequest), ignorable); err != nil {
 		return nil, "", create, err
 	}
 
@@ -55,7 +56,8 @@ func (h Handler) ReadForward() (req *forward.Request, agentID string, create run
 		}
 	}
 	if r.AgentID == "" {
-		return nil, "", create, fault.Invalid("forward.run_request.agent_id", "forward.run_request.agent_id is required.")
+		return nil, "", create, fault.Invalid("forward.run_request.agent_id",
+			"forward.run_request.agent_id is required.")
 	}
 	if err := request.ValidID("forward.run_request.agent_id", r.AgentID); err != nil {
 		return nil, "", create, err
@@ -96,8 +98,9 @@ func (h Handler) ForwardRun() error {
 
 	h.ignoreWithheldTools("forward.run_request.input.tools", &create, made.ID, index)
 	return h.Result(index, nil, h.Replayed(replayed), reply.Of("forwarded", forward.Forwarded{
-		TenantID: made.TenantID, RunID: made.ID, EventsURL: forward.EventsPath(made.ID), RemoteStackID: made.Placement.StackID,
-		RemoteRunID: made.ID, RemoteEventsURL: forward.EventsPath(made.ID), Status: made.Status,
+		TenantID: made.TenantID, RunID: made.ID, EventsURL: forward.EventsPath(made.ID),
+		RemoteStackID: made.Placement.StackID, RemoteRunID: made.ID, RemoteEventsURL: forward.EventsPath(made.ID),
+		Status: made.Status,
 	}))
 }
 
@@ -112,6 +115,7 @@ func WithinRun(err error) error {
 	return request.Within("forward.run_request", err)
 }
 
+// ErrDryRun returns the error that refuses a dry run in the body of runs:forward.
 func ErrDryRun() error {
 	return fault.Invalid("forward.run_request.run_options.dry_run",
 		"dry_run is not supported when forwarding a run; to preview routing, use POST /v1/federation/routes:explain.")

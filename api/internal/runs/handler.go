@@ -29,7 +29,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Services are all that the handlers of this package can reach. They must not be copied after their first use.
+// Services are all that the handlers of this package can reach. They must not be copied after their
+// first use.
 type Services struct {
 	// Organization is the name of this cluster's organisation.
 	Organization string
@@ -56,14 +57,16 @@ type Services struct {
 	Schedules    *schedule.Service
 	Webhooks     *webhook.Service
 
-	// Placement knows the agents that other organisations host, and Seller those that are offered to them.
+	// Placement knows the agents that other organisations host, and Seller knows the agents that
+	// are offered to other organisations.
 	Placement *placement.Placer
 	Seller    *offer.Seller
 
 	A2A A2A
 	MCP MCP
 
-	// Streams counts the requests that wait for a run, and Fetches those of tool workers.
+	// Streams counts the requests that wait for a run, and Fetches counts the requests of tool
+	// workers.
 	Streams, Fetches *request.StreamRegistry
 	// Behind returns an error while this node doesn't learn what happens in its cluster.
 	Behind func() error
@@ -71,10 +74,10 @@ type Services struct {
 	AllowsOrigin func(origin string) bool
 	// CheckAcceptsEvents returns an error while this node can't accept the events of triggers.
 	CheckAcceptsEvents func(context.Context) error
-	// Warnings returns what finds the warnings that several packages of handlers share.
+	// Warnings returns the finder of the warnings that several packages of handlers share.
 	Warnings func(*request.Call) warnings.Finder
 
-	uploads trigger.Uploads // of events
+	uploads trigger.Uploads // the events that are being uploaded to triggers
 }
 
 // Tenants reads tenants.

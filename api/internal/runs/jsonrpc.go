@@ -8,7 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// The codes of JSON-RPC 2.0 (section 5.1) for a body that is no request.
+// The codes of JSON-RPC 2.0 (section 5.1) for a body that is not a valid request.
 const (
 	rpcParseError     = -32700
 	rpcInvalidRequest = -32600
@@ -39,7 +39,8 @@ func (e *RPCError) Error() string { return e.Cause.Error() }
 // Unwrap returns the cause, which is a fault.Error.
 func (e *RPCError) Unwrap() error { return e.Cause }
 
-// readRPC reads the body. A malformed one is an *RPCError; the request then has at most its id.
+// readRPC reads the body. For a malformed body the error is an *RPCError, and the request has at
+// most its id.
 func (h Handler) readRPC() (RPCRequest, error) {
 	var r RPCRequest
 	raw, err := h.RawBody()
@@ -50,12 +51,14 @@ func (h Handler) readRPC() (RPCRequest, error) {
 	case fault.Is(err, fault.InvalidRequest) && !(json.Valid(raw) && utf8.Valid(raw)):
 		return RPCRequest{}, &RPCError{rpcParseError, err}
 	case fault.Is(err, fault.InvalidRequest):
-		_ = json.Unmarshal(raw, &r) // it decodes the id in spite of another member's type
+		_ = json.Unmarshal(raw, &r) // this decodes the id even if another field has the wrong type
 		err = &RPCError{rpcInvalidRequest, err}
 	case err == nil:
 		err = r.validate()
 	}
-	if len(r.ID) > maxRPCID || len(r.ID) > 0 && strings.IndexByte("{[tf", r.ID[0]) >= 0 {
+
+	idHasWrongType := len(r.ID) > 0 && strings.IndexByte("{[tf", r.ID[0]) >= 0
+	if len(r.ID) > maxRPCID || idHasWrongType {
 		err = fault.Invalid("id", "The JSON-RPC id must be a string or a number, at most %d bytes long.", maxRPCID)
 		return RPCRequest{}, &RPCError{rpcInvalidRequest, err}
 	}
@@ -69,7 +72,8 @@ func (r *RPCRequest) validate() error {
 	switch {
 	case r.JSONRPC != "2.0":
 		const example = `{"jsonrpc":"2.0","id":1,"method":…,"params":…}`
-		return &RPCError{rpcInvalidRequest, fault.Invalid("jsonrpc", "The body must be a JSON-RPC 2.0 request: %s.", example)}
+		cause := fault.Invalid("jsonrpc", "The body must be a JSON-RPC 2.0 request: %s.", example)
+		return &RPCError{rpcInvalidRequest, cause}
 	case r.Method == "":
 		return &RPCError{rpcInvalidRequest, fault.Invalid("method", "method is required.")}
 	case len(r.Params) > 0 && r.Params[0] != '{' && string(r.Params) != "null":

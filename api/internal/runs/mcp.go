@@ -36,7 +36,7 @@ type MCPRequest struct {
 	API http.RoundTripper
 	// Agents lists the agents that the caller can call, by id.
 	Agents func(context.Context) ([]callable.Agent, error)
-	// OwnAgent returns one of them if the tenant has its definition, and otherwise nil.
+	// OwnAgent returns a callable agent if the tenant has its definition, and otherwise nil.
 	OwnAgent func(ctx context.Context, agentID string) (*callable.Agent, error)
 }
 

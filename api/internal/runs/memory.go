@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/budget"
 )
 
+// GetMemory responds with the item that a key has in a namespace.
 func (h Handler) GetMemory() error {
 	read, err := h.ReadOptions()
 	if err != nil {
@@ -22,19 +23,21 @@ func (h Handler) GetMemory() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("memory", item))
 }
 
+// ListMemory responds with a page of the items in a namespace.
 func (h Handler) ListMemory() error {
 	read, cursor, limit, err := h.Page()
 	if err != nil {
 		return err
 	}
 	items, next, index, err := h.services.Memory.List(h.Context(), read, h.Auth.TenantID, h.Param("ns"), cursor, limit)
-	members := []reply.Field{reply.List("memories", items), reply.Cursor(next)}
+	fields := []reply.Field{reply.List("memories", items), reply.Cursor(next)}
 	if name := h.services.Memory.Models(h.Context(), []string{h.Auth.TenantID})[h.Auth.TenantID]; name != "" {
-		members = append(members, reply.Of("embedding_model", name))
+		fields = append(fields, reply.Of("embedding_model", name))
 	}
-	return h.Result(index, err, http.StatusOK, members...)
+	return h.Result(index, err, http.StatusOK, fields...)
 }
 
+// GetMemoryStatus responds with the status of a namespace.
 func (h Handler) GetMemoryStatus() error {
 	read, err := h.ReadOptions()
 	if err != nil {
@@ -44,14 +47,17 @@ func (h Handler) GetMemoryStatus() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("memory_status", status))
 }
 
-// namespaceWarnings warns of a search tool whose namespace has no values. They may be loaded later.
+// namespaceWarnings warns of a search tool whose namespace has no values. That is not an error,
+// because the values may be loaded later.
 func (h Handler) namespaceWarnings(namespace string) []string {
-	if items, _, _, err := h.services.Memory.List(h.Context(), storage.Read{}, h.Auth.TenantID, namespace, "", 1); err != nil || len(items) > 0 {
+	items, _, _, err := h.services.Memory.List(h.Context(), storage.Read{}, h.Auth.TenantID, namespace, "", 1)
+	if err != nil || len(items) > 0 {
 		return nil
 	}
 	return []string{"Namespace " + namespace + " is empty; this tool will find nothing until documents are loaded."}
 }
 
+// PutMemory creates or replaces an item in a namespace.
 func (h Handler) PutMemory() error {
 	var body memory.Item // a program may send back the item that it has read
 	if err := h.DecodeBody(&body); err != nil {
@@ -69,10 +75,12 @@ func (h Handler) PutMemory() error {
 	return h.Result(index, err, reply.Created(isNew), reply.Of("memory", item))
 }
 
+// DeleteMemory deletes an item from a namespace.
 func (h Handler) DeleteMemory() error {
 	return h.NoContent(h.services.Memory.Delete(h.Context(), h.Actor(), h.Param("ns"), h.Param("key")))
 }
 
+// BatchMemory applies several changes to a namespace, and responds with how many were applied.
 func (h Handler) BatchMemory() error {
 	var body struct {
 		Changes []memory.Change `json:"changes"`
@@ -88,6 +96,7 @@ func (h Handler) BatchMemory() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("applied", applied))
 }
 
+// SearchMemory responds with the items of a namespace that match a query.
 func (h Handler) SearchMemory() error {
 	read, err := h.ReadOptions()
 	if err != nil {
@@ -102,12 +111,12 @@ func (h Handler) SearchMemory() error {
 	if err != nil {
 		return err
 	}
-	members := []reply.Field{reply.List("results", found.Results)}
+	fields := []reply.Field{reply.List("results", found.Results)}
 	if found.Model != "" {
-		members = append(members, reply.Of("model", found.Model))
+		fields = append(fields, reply.Of("model", found.Model))
 	}
 	if found.Note != "" {
-		members = append(members, reply.Of("note", found.Note))
+		fields = append(fields, reply.Of("note", found.Note))
 	}
-	return h.Result(index, nil, http.StatusOK, members...)
+	return h.Result(index, nil, http.StatusOK, fields...)
 }

@@ -19,7 +19,7 @@ import (
 const (
 	// maxLoginOwner limits the name of a login's owner in a request, in bytes.
 	maxLoginOwner = 300
-	// catalogPage is how many definitions are read at a time when all are needed.
+	// catalogPage is how many definitions are read at a time when all definitions are needed.
 	catalogPage = 500
 )
 
@@ -37,7 +37,8 @@ func (h Handler) reachableTools(read storage.Read) (func(toolID string) bool, er
 	return func(toolID string) bool { return reached.Tools[toolID] }, err
 }
 
-// loginTool returns the stored tool that the path names, if the caller may manage a login to it.
+// loginTool returns the stored tool that the path names, if the caller may manage a login to that
+// tool.
 func (h Handler) loginTool(read storage.Read) (t *agent.Tool, index uint64, err error) {
 	toolID, err := h.PathID("tool_id")
 	if err != nil {
@@ -63,7 +64,7 @@ func (h Handler) loginTool(read storage.Read) (t *agent.Tool, index uint64, err 
 	return t, index, err
 }
 
-// admitLogin returns the id of the tool that the path names, if the caller may log in to it.
+// admitLogin returns the id of the tool that the path names, if the caller may log in to that tool.
 func (h Handler) admitLogin() (string, error) {
 	if !h.Auth.Has(tenancy.ToolsWrite) {
 		if _, _, err := h.loginTool(storage.Read{Consistency: storage.Linearizable}); err != nil {
@@ -110,7 +111,9 @@ func (h Handler) LogOutOfTool() error {
 	}
 
 	index, err := h.services.ToolLogins.Logout(h.Context(), h.Actor(), t, owner)
-	ended := toolauth.PersonalLogin{ToolID: t.ID, PrincipalID: owner, Status: toolauth.Status{State: toolauth.Required}}
+	ended := toolauth.PersonalLogin{
+		ToolID: t.ID, PrincipalID: owner, Status: toolauth.Status{State: toolauth.Required},
+	}
 	return h.Result(index, err, http.StatusOK, reply.Of("login", ended), reply.Warnings(notes))
 }
 
@@ -129,7 +132,8 @@ func (h Handler) ListToolLogins() error {
 	return h.Result(index, err, http.StatusOK, reply.List("logins", logins), reply.Cursor(next))
 }
 
-// ListOwnToolLogins lists the servers at which the caller can have a personal login, with its state.
+// ListOwnToolLogins lists the servers at which the caller can have a personal login, with the state
+// of each login.
 func (h Handler) ListOwnToolLogins() error {
 	read, _, limit, err := h.Page()
 	if err != nil {
@@ -146,7 +150,8 @@ func (h Handler) ListOwnToolLogins() error {
 
 	logins := make([]toolauth.PersonalLogin, len(servers))
 	for i := range servers {
-		if logins[i], err = h.services.ToolLogins.GetLogin(h.Context(), &servers[i], agent.LoginOwner(h.Auth)); err != nil {
+		logins[i], err = h.services.ToolLogins.GetLogin(h.Context(), &servers[i], agent.LoginOwner(h.Auth))
+		if err != nil {
 			return err
 		}
 	}
@@ -196,7 +201,8 @@ func (h Handler) loginMemoryWarnings(t *agent.Tool) []string {
 
 	var agentIDs []string
 	for cursor := ""; ; {
-		page, next, _, err := h.services.Catalog.ListAgents(h.Context(), storage.Read{}, h.Auth.TenantID, cursor, catalogPage)
+		page, next, _, err := h.services.Catalog.ListAgents(h.Context(), storage.Read{}, h.Auth.TenantID,
+			cursor, catalogPage)
 		for _, a := range page {
 			agentIDs = append(agentIDs, a.ID)
 		}
@@ -205,5 +211,7 @@ func (h Handler) loginMemoryWarnings(t *agent.Tool) []string {
 		}
 		cursor = next
 	}
-	return h.warnings().OfImpact(h.Auth.TenantID, func(k *impact.Checker) []string { return k.OfLogins(t.ID, agentIDs...) })
+	return h.warnings().OfImpact(h.Auth.TenantID, func(k *impact.Checker) []string {
+		return k.OfLogins(t.ID, agentIDs...)
+	})
 }

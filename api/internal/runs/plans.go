@@ -36,13 +36,15 @@ func (h Handler) agentPlanner() *request.PutPlanner[agent.Agent, agent.Agent] {
 
 func (h Handler) agentEffects(before, after *agent.Agent, _ []jsondiff.Change) (effects []string) {
 	if tenant, err := h.services.Tenants.Tenant(h.Context(), h.Auth.TenantID); err == nil {
-		old, now := cmp.Or(before.RunRetentionMS, tenant.RunRetentionMS), cmp.Or(after.RunRetentionMS, tenant.RunRetentionMS)
-		if now != nil && (old == nil || *now < *old) {
+		old := cmp.Or(before.RunRetentionMS, tenant.RunRetentionMS)
+		now := cmp.Or(after.RunRetentionMS, tenant.RunRetentionMS)
+		shortened := now != nil && (old == nil || *now < *old)
+		if shortened {
 			effects = append(effects, fmt.Sprintf("Runs that ended more than %v ago will be deleted.",
 				time.Duration(*now)*time.Millisecond))
 		}
 	}
-	if !h.Auth.Has(tenancy.TenantsAdmin) { // who may list offers
+	if !h.Auth.Has(tenancy.TenantsAdmin) { // only administrators may list offers
 		return effects
 	}
 	offers, _, _ := h.services.Seller.List(h.Context(), storage.Read{}, h.Auth.TenantID)
@@ -65,7 +67,8 @@ func (h Handler) toolPlanner() *request.PutPlanner[agent.Tool, agent.Tool] {
 				return nil, nil, err
 			}
 
-			before, after, err = catalog.PlanTool(h.Context(), by, request.Latest(), t, cmp.Or(h.Planned, new(request.PlannedObjects)).ReplacedTool)
+			planned := cmp.Or(h.Planned, new(request.PlannedObjects))
+			before, after, err = catalog.PlanTool(h.Context(), by, request.Latest(), t, planned.ReplacedTool)
 			if err == nil && h.Planned != nil { // a put gets this warning after it has succeeded
 				h.BodyWarnings = append(h.BodyWarnings, toolauth.ChangeWarnings(before, after)...)
 			}
@@ -75,9 +78,9 @@ func (h Handler) toolPlanner() *request.PutPlanner[agent.Tool, agent.Tool] {
 }
 
 func toolEffects(before, after *agent.Tool, changes []jsondiff.Change) (effects []string) {
-	changed := func(members ...string) bool {
+	changed := func(fields ...string) bool {
 		return slices.ContainsFunc(changes, func(c jsondiff.Change) bool {
-			return slices.ContainsFunc(members, func(m string) bool { return strings.HasPrefix(c.Member+".", m+".") })
+			return slices.ContainsFunc(fields, func(f string) bool { return strings.HasPrefix(c.Member+".", f+".") })
 		})
 	}
 	switch after.Kind {
@@ -86,8 +89,12 @@ func toolEffects(before, after *agent.Tool, changes []jsondiff.Change) (effects 
 	case tool.KindA2A:
 		effects = append(effects, "The outside agent's card will be refreshed.")
 	}
-	approved := slices.ContainsFunc(append(before.Offered(), *before), func(t agent.Tool) bool { return t.Approval == agent.Always })
-	if approved && (after.Kind == tool.KindMCP || changed("kind", "description", "input_schema", "config", "separate_approver")) {
+
+	needsApproval := func(t agent.Tool) bool { return t.Approval == agent.Always }
+	approved := slices.ContainsFunc(append(before.Offered(), *before), needsApproval)
+	callsMayChange := after.Kind == tool.KindMCP ||
+		changed("kind", "description", "input_schema", "config", "separate_approver")
+	if approved && callsMayChange {
 		effects = append(effects, "Calls that are waiting for approval may need to be approved twice.")
 	}
 	return effects

@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
+// CreateRun creates a run of an agent, or responds with a dry run.
 func (h Handler) CreateRun() error {
 	agentID, err := h.PathID("agent_id")
 	if err != nil {
@@ -41,7 +42,7 @@ func (h Handler) CreateRun() error {
 	return h.createOrDryRun(agentID, req, meta)
 }
 
-// checkRetried returns an error unless the caller may name a run as the one that it retries.
+// checkRetried returns an error unless the caller may name runID as the run that it retries.
 func (h Handler) checkRetried(agentID, runID string) error {
 	if !h.Auth.Has(tenancy.RunsRead) {
 		return fault.New(fault.Forbidden, "The credential lacks the scope runs:read, which retry_of requires.").
@@ -57,7 +58,8 @@ func (h Handler) checkRetried(agentID, runID string) error {
 	}
 
 	// The client may have seen the run's end at another member.
-	earlier, _, err := h.services.RunQueries.Get(h.Context(), storage.Read{Consistency: storage.Linearizable}, h.Auth.TenantID, runID)
+	read := storage.Read{Consistency: storage.Linearizable}
+	earlier, _, err := h.services.RunQueries.Get(h.Context(), read, h.Auth.TenantID, runID)
 	if err != nil {
 		return err
 	}
@@ -85,7 +87,7 @@ func (h Handler) createOrDryRun(agentID string, req run.Request, meta run.Meta) 
 	by := h.Actor()
 	by.Idem = nil // the run stores its own key, for as long as it exists
 	if req.Options.DryRun {
-		if h.Auth.Owner() != "" { // it reports the tenant's usage and routes
+		if h.Auth.Owner() != "" { // a dry run reports the tenant's usage and routes
 			return ownership.ErrClosed("A dry run").With("field", "run_options.dry_run")
 		}
 		dry, err := h.services.Runs.DryRun(h.Context(), by, agentID, req)
@@ -93,8 +95,9 @@ func (h Handler) createOrDryRun(agentID string, req run.Request, meta run.Meta) 
 			return err
 		}
 
-		members := append([]reply.Field{reply.Of("dry_run", dry)}, h.WarningFields(h.warnings().OfRedaction(dry.Redact))...)
-		return h.Reply(http.StatusOK, members...)
+		warningFields := h.WarningFields(h.warnings().OfRedaction(dry.Redact))
+		fields := append([]reply.Field{reply.Of("dry_run", dry)}, warningFields...)
+		return h.Reply(http.StatusOK, fields...)
 	}
 	r, replayed, index, err := h.services.Runs.Create(h.Context(), by, agentID, req, meta)
 	if err != nil {
@@ -105,21 +108,27 @@ func (h Handler) createOrDryRun(agentID string, req run.Request, meta run.Meta) 
 	return h.replyCreated(r, replayed, index)
 }
 
-// ignoreWithheldTools names a request's tools among the ignored fields if its run leaves without them.
+// ignoreWithheldTools lists a request's tools among the ignored fields if its run is forwarded
+// without the tools.
 func (h Handler) ignoreWithheldTools(field string, req *run.Request, runID string, index uint64) {
+	if len(req.Input.Tools) == 0 {
+		return
+	}
+
 	created := storage.Read{MinIndex: index}
-	if len(req.Input.Tools) > 0 && h.services.RunQueries.WithholdsClientTools(h.Context(), created, h.Auth.TenantID, runID) {
+	if h.services.RunQueries.WithholdsClientTools(h.Context(), created, h.Auth.TenantID, runID) {
 		h.Ignored = append(h.Ignored, field)
 	}
 }
 
+// GetRun responds with a run.
 func (h Handler) GetRun() error {
 	runID, read, err := h.ReadOne("run_id")
 	if err != nil {
 		return err
 	}
 	get := h.services.RunQueries.Get
-	if h.Peer != nil { // it's the peer that has forwarded the run
+	if h.Peer != nil { // the caller is the peer that has forwarded the run
 		get = h.services.RunQueries.GetForPeer
 	}
 	r, index, err := get(h.Context(), read, h.Auth.TenantID, runID)
@@ -129,16 +138,24 @@ func (h Handler) GetRun() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("run", h.shownRun(r)))
 }
 
+// ListRuns responds with a page of the runs that match the query's filters.
 func (h Handler) ListRuns() error {
 	read, cursor, limit, err := h.Page()
 	if err != nil {
 		return err
 	}
 	f := query.Filter{
-		AgentID: h.Query.Get("agent_id"), Status: run.Status(h.Query.Get("status")), ForwardedFrom: h.Query.Get("forwarded_from"),
-		UserID: h.Query.Get("user_id"), ConversationID: h.Query.Get("conversation_id"), ParentRunID: h.Query.Get("parent_run_id"),
-		Search: h.Query.Get("search"), Partner: h.Query.Get("partner"), Owner: h.Auth.Owner(), Caller: h.Auth,
-		PrincipalID: h.Query.Get("principal_id"),
+		AgentID:        h.Query.Get("agent_id"),
+		Status:         run.Status(h.Query.Get("status")),
+		ForwardedFrom:  h.Query.Get("forwarded_from"),
+		UserID:         h.Query.Get("user_id"),
+		ConversationID: h.Query.Get("conversation_id"),
+		ParentRunID:    h.Query.Get("parent_run_id"),
+		Search:         h.Query.Get("search"),
+		Partner:        h.Query.Get("partner"),
+		Owner:          h.Auth.Owner(),
+		Caller:         h.Auth,
+		PrincipalID:    h.Query.Get("principal_id"),
 	}
 	if f.PrincipalID != "" && !h.Auth.SeesPrincipal(f.PrincipalID) {
 		return fault.New(fault.Forbidden, "principal_id must be your principal id, %s, or be omitted.",
@@ -154,7 +171,8 @@ func (h Handler) ListRuns() error {
 		return err
 	}
 	failedCalls := h.Query.Get("failed_calls")
-	if f.FailedCalls = failedCalls == "true"; !f.FailedCalls && failedCalls != "" && failedCalls != "false" {
+	f.FailedCalls = failedCalls == "true"
+	if !f.FailedCalls && failedCalls != "" && failedCalls != "false" {
 		return fault.Invalid("failed_calls", "failed_calls must be true or false.")
 	}
 	switch f.Status {
@@ -171,7 +189,8 @@ func (h Handler) ListRuns() error {
 			f.Labels = make(map[string]string)
 		}
 		if former, twice := f.Labels[key]; twice && former != value {
-			return fault.Invalid("label", "The filter has conflicting values for the label %q; specify only one value.", key)
+			return fault.Invalid("label",
+				"The filter has conflicting values for the label %q; specify only one value.", key)
 		}
 		f.Labels[key] = value
 	}
@@ -187,10 +206,12 @@ func (h Handler) RunContext() error {
 	return request.GetOne(h.Call, "context", "run_id", h.services.History.Context)
 }
 
+// DeleteConversation makes the next run with a conversation's id begin a new conversation.
 func (h Handler) DeleteConversation() error {
 	return h.DeleteOne("conversation_id", h.services.Runs.ForgetConversation)
 }
 
+// CancelRun cancels a run, and responds with the run.
 func (h Handler) CancelRun() error {
 	runID, err := h.PathID("run_id")
 	if err != nil {
@@ -213,7 +234,8 @@ func (h Handler) explainMissingRun(runID string, notFound error) error {
 	agentID, _ := rec.Details["agent_id"].(string)
 	e := fault.New(fault.NotFound, "This cluster refused the run of %s from %v at %s (%s): %v",
 		agentID, rec.Details["organization"], rec.Time.UTC().Format(time.RFC3339), rec.Outcome, rec.Details["reason"])
-	if _, _, err := h.services.Catalog.GetAgent(h.Context(), storage.Read{}, h.Auth.TenantID, agentID); fault.Is(err, fault.NotFound) {
+	_, _, err := h.services.Catalog.GetAgent(h.Context(), storage.Read{}, h.Auth.TenantID, agentID)
+	if fault.Is(err, fault.NotFound) {
 		e.Message += " The agent " + agentID + " does not exist in this tenant."
 	}
 	return e.With("reason", "refused").With("peer", rec.Details["organization"])

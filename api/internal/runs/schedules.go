@@ -27,7 +27,8 @@ func (h Handler) Schedules() request.Resource[schedule.Schedule, schedule.Schedu
 		Warnings: h.scheduleWarnings, Plan: h.schedulePlanner(),
 		Check: func(v *schedule.Schedule) error {
 			if v.Cron != "" && v.Event != nil {
-				h.BodyWarnings = append(h.BodyWarnings, "event is ignored, because cron is set. Remove cron to create a trigger.")
+				h.BodyWarnings = append(h.BodyWarnings,
+					"event is ignored, because cron is set. Remove cron to create a trigger.")
 			}
 
 			_, errKeep := h.Flag("keep_paused")
@@ -54,7 +55,9 @@ func (h Handler) checkRunRequest(v *schedule.Schedule) error {
 	return h.CheckKnownFields("schedule.run_request", v.RunRequest, fields, request.AlreadyIn(stored, fields))
 }
 
-func (h Handler) getSchedule(ctx context.Context, r storage.Read, tenantID, id string) (*schedule.Schedule, uint64, error) {
+func (h Handler) getSchedule(
+	ctx context.Context, r storage.Read, tenantID, id string,
+) (*schedule.Schedule, uint64, error) {
 	v, index, err := h.services.Schedules.Get(ctx, r, tenantID, id)
 	return h.withHookURL(v), index, err
 }
@@ -95,8 +98,8 @@ func (h Handler) putSchedule(
 	return h.withHookURL(after), isNew, index, err
 }
 
-// pauseAfterPut reports whether a put of sent leaves the schedule paused, and returns the node's reason for
-// the pause. A person's pause has no reason. stored is nil for a new schedule.
+// pauseAfterPut reports whether a put of sent leaves the schedule paused, and returns the node's
+// reason for the pause. A person's pause has no reason. stored is nil for a new schedule.
 func (h Handler) pauseAfterPut(stored, sent *schedule.Schedule) (paused bool, because string) {
 	// The resource's check has accepted the parameters.
 	pause, _ := h.Flag("paused")
@@ -114,11 +117,15 @@ func (h Handler) pauseAfterPut(stored, sent *schedule.Schedule) (paused bool, be
 	return pause || keep || stored.PausedByPerson(), stored.PausedBecause
 }
 
+// PauseSchedule pauses a schedule, and responds with the schedule.
 func (h Handler) PauseSchedule() error { return h.changeSchedule(h.services.Schedules.Pause) }
 
+// ResumeSchedule resumes a paused schedule, and responds with the schedule.
 func (h Handler) ResumeSchedule() error { return h.changeSchedule(h.services.Schedules.Resume) }
 
-func (h Handler) changeSchedule(change func(context.Context, tenancy.Actor, string) (*schedule.Schedule, uint64, error)) error {
+func (h Handler) changeSchedule(
+	change func(context.Context, tenancy.Actor, string) (*schedule.Schedule, uint64, error),
+) error {
 	scheduleID, err := h.PathID("schedule_id")
 	if err != nil {
 		return err
@@ -128,13 +135,14 @@ func (h Handler) changeSchedule(change func(context.Context, tenancy.Actor, stri
 		return err
 	}
 
-	members := []reply.Field{reply.Of("schedule", h.withHookURL(v))}
+	fields := []reply.Field{reply.Of("schedule", h.withHookURL(v))}
 	if v.Status == schedule.Active {
-		members = append(members, reply.Warnings(h.services.Schedules.OwnerWarnings(h.Context(), v.TenantID, v.ID)))
+		fields = append(fields, reply.Warnings(h.services.Schedules.OwnerWarnings(h.Context(), v.TenantID, v.ID)))
 	}
-	return h.Result(index, nil, http.StatusOK, members...)
+	return h.Result(index, nil, http.StatusOK, fields...)
 }
 
+// TriggerSchedule creates a run of a schedule now.
 func (h Handler) TriggerSchedule() error {
 	scheduleID, err := h.PathID("schedule_id")
 	if err != nil {
@@ -145,6 +153,7 @@ func (h Handler) TriggerSchedule() error {
 		return err
 	}
 
-	r, index, err := h.services.Schedules.Trigger(h.Context(), h.Actor(), scheduleID, h.IdempotencyKey, event, h.RunMeta())
+	r, index, err := h.services.Schedules.Trigger(h.Context(), h.Actor(), scheduleID, h.IdempotencyKey, event,
+		h.RunMeta())
 	return h.Result(index, err, http.StatusCreated, reply.Of("run", r))
 }

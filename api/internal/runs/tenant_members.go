@@ -15,8 +15,8 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// shownRun gives a turn of the caller's own conversation the id that the caller has chosen, and removes
-// the principals that the caller may not see. r may be nil.
+// shownRun gives a turn of the caller's own conversation the id that the caller has chosen, and
+// removes the principals that the caller may not see. r may be nil.
 func (h Handler) shownRun(r *run.Run) *run.Run {
 	if r == nil {
 		return nil
@@ -47,8 +47,8 @@ type memberAgent struct {
 }
 
 func (h Handler) memberAgents() (list []memberAgent, err error) {
-	callable, err := callable.List(h.Context(), h.services.Catalog, h.services.Placement, h.Auth)
-	for _, a := range callable {
+	agents, err := callable.List(h.Context(), h.services.Catalog, h.services.Placement, h.Auth)
+	for _, a := range agents {
 		list = append(list, memberAgent{
 			ID: a.ID, TenantID: h.Auth.TenantID, Name: a.Name, Description: a.Description, Version: a.Version,
 			Status: agent.Active, InputSchema: a.InputSchema, OutputSchema: a.OutputSchema,
@@ -67,7 +67,8 @@ func (h Handler) listMemberAgents() error {
 		return err
 	}
 	page, next, err := request.PageOf(h.Call, "agents", limit, all, func(a memberAgent) string { return a.ID })
-	return h.Result(h.services.Store.Status().Applied, err, http.StatusOK, reply.List("agents", page), reply.Cursor(next))
+	return h.Result(h.services.Store.Status().Applied, err, http.StatusOK,
+		reply.List("agents", page), reply.Cursor(next))
 }
 
 func (h Handler) getMemberAgent() error {

@@ -11,7 +11,8 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
-// toolConfigs returns an empty config for each kind of tool. A kind from an extension checks its own.
+// toolConfigs returns an empty config for each kind of tool. A kind from an extension checks its
+// own config.
 func toolConfigs() map[string]any {
 	return map[string]any{
 		tool.KindHTTP:    new(tool.WebhookConfig),
@@ -44,7 +45,8 @@ func (h Handler) checkToolConfig(t *agent.Tool) error {
 	})
 }
 
-// isUnsetFieldOfOtherKind is the tolerance for generated clients, which have one type for all configs.
+// isUnsetFieldOfOtherKind reports whether a field is empty and belongs to the config of any kind of
+// tool. Such fields are tolerated, because generated clients have one type for all configs.
 func isUnsetFieldOfOtherKind(path string, value []byte) bool {
 	if !slices.Contains([]string{"null", "{}", "[]", `""`, "false"}, string(value)) {
 		return false

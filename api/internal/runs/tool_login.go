@@ -28,8 +28,9 @@ func (h Handler) BeginToolLogin() error {
 	return h.Result(0, err, http.StatusOK, reply.Of("login", login))
 }
 
-// CompleteToolLogin stores the tokens of a login. It reads the server's tools only if none are known:
-// later changes need a refresh, which shows them. Only an administrator's login is used for that.
+// CompleteToolLogin stores the tokens of a login. It reads the server's tools only if no tools are
+// known: later changes need a refresh, which shows the changes. Only an administrator's login is
+// used to read the tools.
 func (h Handler) CompleteToolLogin() error {
 	toolID, err := h.admitLogin()
 	if err != nil {

@@ -30,18 +30,21 @@ func (h Handler) Tools() request.Resource[agent.Tool, agent.Tool] {
 		Noun: "tool", Plural: "tools", Param: "tool_id",
 		Get: func(ctx context.Context, r storage.Read, tenantID, toolID string) (*agent.Tool, uint64, error) {
 			t, index, err := h.services.Catalog.GetTool(ctx, r, tenantID, toolID)
-			if status := h.services.ToolLogins.Status(ctx, t, agent.LoginOwner(h.Auth)); status != nil { // it needs the unredacted config
+			// The status needs the unredacted config.
+			if status := h.services.ToolLogins.Status(ctx, t, agent.LoginOwner(h.Auth)); status != nil {
 				login = []reply.Field{reply.Of("login_status", status)}
 			}
 			return redacted(t), index, err
 		},
-		List: func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]agent.Tool, string, uint64, error) {
+		List: func(
+			ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+		) ([]agent.Tool, string, uint64, error) {
 			tools, next, index, err := h.services.Catalog.ListTools(ctx, r, tenantID, cursor, limit)
 			for i := range tools {
 				redacted(&tools[i])
 				tools[i].Offers = slices.Clone(tools[i].Offers)
 				for j := range tools[i].Offers {
-					tools[i].Offers[j].InputSchema = nil // they could make a page very long
+					tools[i].Offers[j].InputSchema = nil // the schemas could make a page very long
 				}
 			}
 			return tools, next, index, err
@@ -55,9 +58,10 @@ func (h Handler) Tools() request.Resource[agent.Tool, agent.Tool] {
 				return nil, false, 0, err
 			}
 
-			before, _, _ := h.services.Catalog.GetTool(ctx, storage.Read{}, by.Auth.TenantID, t.ID) // a new tool has no logins
+			// The error is ignored, because a new tool has no logins.
+			before, _, _ := h.services.Catalog.GetTool(ctx, storage.Read{}, by.Auth.TenantID, t.ID)
 			stored, isNew, index, err := h.services.Catalog.PutTool(ctx, by, t)
-			if err == nil { // these need the unredacted tools
+			if err == nil { // these warnings need the unredacted tools
 				loginWarnings = append(h.keptOffersWarnings(stored), toolauth.ChangeWarnings(before, stored)...)
 			}
 			return redacted(stored), isNew, index, err
@@ -79,10 +83,13 @@ func (h Handler) Tools() request.Resource[agent.Tool, agent.Tool] {
 			return h.checkToolConfig(t)
 		},
 		Warnings: func(t *agent.Tool) []string {
-			if h.Planned != nil && (t.Kind != agent.KindREST || !t.IsServer()) { // the others need the tool's server
-				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), rule.ToolWarnings(t), h.agentToolWarnings(t))
+			isRESTServer := t.Kind == agent.KindREST && t.IsServer()
+			if h.Planned != nil && !isRESTServer { // the other warnings need the tool's server
+				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), rule.ToolWarnings(t),
+					h.agentToolWarnings(t))
 			}
-			return slices.Concat(h.services.Catalog.ToolWarnings(h.Context(), t), rule.ToolWarnings(t), h.agentToolWarnings(t), loginWarnings)
+			return slices.Concat(h.services.Catalog.ToolWarnings(h.Context(), t), rule.ToolWarnings(t),
+				h.agentToolWarnings(t), loginWarnings)
 		},
 		Notices:      h.toolNotices,
 		Consequences: h.toolImpact,
@@ -97,16 +104,19 @@ func (h Handler) toolNotices(t *agent.Tool) []string {
 	return h.services.Catalog.SecretNotices(h.Context(), h.Auth.TenantID, t.ID)
 }
 
-// agentToolWarnings warns of a tool that stands for an agent which isn't there, here or elsewhere. It may come later.
+// agentToolWarnings warns of a tool that stands for an agent which exists neither here nor
+// elsewhere. That is not an error, because the agent may be created later.
 func (h Handler) agentToolWarnings(t *agent.Tool) []string {
 	agentID := tool.AgentOf(t)
 	if !h.warnings().AgentMissing(agentID) {
 		return nil
 	}
-	return []string{fmt.Sprintf("Agent %s not found; calls to this tool will fail until the agent is created.", agentID)}
+	return []string{
+		fmt.Sprintf("Agent %s not found; calls to this tool will fail until the agent is created.", agentID),
+	}
 }
 
-// RefreshTool takes over what an MCP server offers now.
+// RefreshTool stores the tools that an MCP server offers now, and responds with the changes.
 func (h Handler) RefreshTool() error {
 	toolID, err := h.PathID("tool_id")
 	if err != nil {
@@ -117,9 +127,9 @@ func (h Handler) RefreshTool() error {
 		return err
 	}
 	changes := map[string][]string{"added": done.Added, "removed": done.Removed, "changed": done.Changed}
-	members := []reply.Field{reply.Of("tool", redacted(&done.Tool)), reply.Of("changes", changes)}
-	members = append(members, reply.Warnings(rule.ToolWarnings(&done.Tool)))
-	return h.Result(index, nil, http.StatusOK, members...)
+	return h.Result(index, nil, http.StatusOK,
+		reply.Of("tool", redacted(&done.Tool)), reply.Of("changes", changes),
+		reply.Warnings(rule.ToolWarnings(&done.Tool)))
 }
 
 // CheckTool tries an outside agent as its buyers would meet it.
@@ -154,7 +164,7 @@ func (h Handler) CheckTool() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("check", report))
 }
 
-// redacted removes the secrets from a tool, which may be nil, and returns it.
+// redacted removes the secrets from a tool, which may be nil, and returns the tool.
 func redacted(t *agent.Tool) *agent.Tool {
 	if t != nil {
 		agent.Redact(t)
@@ -162,7 +172,8 @@ func redacted(t *agent.Tool) *agent.Tool {
 	return t
 }
 
-// toolVariableWarnings returns the OfVariables of a tool's config, whose secrets must not be masked yet.
+// toolVariableWarnings warns of the values in a tool's config that refer to a variable. The
+// config's secrets must not be masked yet.
 func toolVariableWarnings(raw json.RawMessage) []string {
 	var config struct {
 		URL           string            `json:"url"`
@@ -173,8 +184,11 @@ func toolVariableWarnings(raw json.RawMessage) []string {
 		} `json:"oauth"`
 	}
 	_ = json.Unmarshal(raw, &config) // the tool's kind reports an invalid config
-	const remedy = "use the literal value, or set the whole value to {from_env: NAME} or {from_file: PATH} with 'agentos apply'"
-	secrets := map[string]string{"signing_secret": config.SigningSecret, "oauth.client_secret": config.OAuth.ClientSecret}
+	const remedy = "use the literal value, or set the whole value to {from_env: NAME} or {from_file: PATH} " +
+		"with 'agentos apply'"
+	secrets := map[string]string{
+		"signing_secret": config.SigningSecret, "oauth.client_secret": config.OAuth.ClientSecret,
+	}
 	return slices.Concat(
 		warnings.OfVariables("config.", map[string]string{"url": config.URL}, "use the literal value"),
 		warnings.OfVariables("config.", secrets, remedy),

@@ -38,7 +38,7 @@ func (h Handler) viewTrends(view func(storage.Reader, trend.Query) error) error 
 	})
 }
 
-// RunTrends responds with the tenant's trends. Money needs the scope of usage reports.
+// RunTrends responds with the tenant's trends. Amounts of money need the scope of usage reports.
 func (h Handler) RunTrends() error {
 	var report *trend.Report
 	err := h.viewTrends(func(r storage.Reader, q trend.Query) (err error) {
@@ -66,7 +66,8 @@ func (buyerNames) OfPrincipal(principalID string, known map[string]string) strin
 	return registry.OrganizationOf(principalID, known)
 }
 
-// OfSale implements trend.Buyers. A sale to our own organisation may also be to another cell.
+// OfSale implements trend.Buyers. A sale to this cluster's own organisation may also be a sale to
+// another cell.
 func (b buyerNames) OfSale(s quota.Sale) string {
 	if s.Organization != b.organization {
 		return s.Organization
@@ -81,7 +82,7 @@ func (b buyerNames) OfSale(s quota.Sale) string {
 	return s.Organization
 }
 
-// ClusterActivity names no tenant, agent or buyer.
+// clusterActivity describes the activity of the whole cluster. It names no tenant, agent or buyer.
 type clusterActivity struct {
 	Trends      *trend.Report `json:"trends"`
 	Queued      uint64        `json:"queued"`
@@ -97,14 +98,20 @@ type nodeLoad struct {
 	Forwarded int    `json:"forwarded"`
 }
 
+// ClusterActivity responds with the trends of the whole cluster, and the load of its nodes.
 func (h Handler) ClusterActivity() error {
 	out := clusterActivity{Nodes: []nodeLoad{}}
-	out.HasBackends = slices.ContainsFunc(h.services.Models.Backends(), func(b model.Backend) bool { return b.Name != builtin.Name })
+	out.HasBackends = slices.ContainsFunc(h.services.Models.Backends(), func(b model.Backend) bool {
+		return b.Name != builtin.Name
+	})
 	err := h.viewTrends(func(r storage.Reader, q trend.Query) error {
 		high, normal, low, err := queue.Depth(r)
-		if out.Queued, q.Money = high+normal+low, true; err != nil {
+		out.Queued = high + normal + low
+		if err != nil {
 			return err
 		}
+
+		q.Money = true
 		if out.Trends, err = trend.Read(r, q); err != nil {
 			return err
 		}
@@ -121,12 +128,14 @@ func (h Handler) ClusterActivity() error {
 	return h.Result(h.Index, err, http.StatusOK, reply.Of("activity", out))
 }
 
-// anyTenantHasAgents assumes that of a cluster with more than 20 tenants.
+// anyTenantHasAgents reports whether any tenant has an agent. It assumes so for a cluster with more
+// than 20 tenants.
 func (h Handler) anyTenantHasAgents() (bool, error) {
 	read := storage.Read{Consistency: storage.Stale, MinIndex: h.Index}
 	tenants, next, _, err := h.services.Tenants.ListTenants(h.Context(), read, "", 20)
 	for _, t := range tenants {
-		if agents, _, _, err := h.services.Catalog.ListAgents(h.Context(), read, t.ID, "", 1); err != nil || len(agents) > 0 {
+		agents, _, _, err := h.services.Catalog.ListAgents(h.Context(), read, t.ID, "", 1)
+		if err != nil || len(agents) > 0 {
 			return true, err
 		}
 	}

@@ -53,7 +53,9 @@ func (h Handler) receiveEvent() (trigger.Result, error) {
 	d := trigger.Delivery{Header: h.Request.Header, Body: h.Request.Body, Verified: func() {
 		endUpload()
 		_ = controller.SetReadDeadline(time.Time{})
-		if conn := connlimit.FromContext(h.Context()); conn.Pin(tenantID) { // so that a flood doesn't evict it
+
+		// The connection is pinned so that a flood doesn't evict it.
+		if conn := connlimit.FromContext(h.Context()); conn.Pin(tenantID) {
 			h.Conn = conn
 		}
 	}}
@@ -81,7 +83,7 @@ func (h Handler) receiveEvent() (trigger.Result, error) {
 }
 
 // sampleEvent returns the event in the body of a :trigger request, or nil. For a schedule with a
-// cron expression any body is ignored, because other systems' webhooks may be pointed at it.
+// cron expression any body is ignored, because other systems' webhooks may be pointed at the route.
 func (h Handler) sampleEvent(scheduleID string) (*trigger.Event, error) {
 	if h.Request.ContentLength == 0 {
 		return nil, nil
@@ -116,7 +118,7 @@ func (h Handler) scheduleWarnings(v *schedule.Schedule) (found []string) {
 	}
 
 	agentID, req, err := v.Request()
-	if err != nil { // the put has validated it
+	if err != nil { // the put has validated the request
 		return nil
 	}
 
@@ -127,8 +129,8 @@ func (h Handler) scheduleWarnings(v *schedule.Schedule) (found []string) {
 	return append(found, v.Event.Warnings()...)
 }
 
-// checkTakeover refuses to give a trigger the caller's personal logins while its former owner knows its
-// secret. before may be nil.
+// checkTakeover refuses to give a trigger the caller's personal logins while the trigger's former
+// owner knows its secret. before may be nil.
 func (h Handler) checkTakeover(before, sent *schedule.Schedule) error {
 	staysTrigger := before != nil && before.Event != nil && sent.Cron == ""
 	setsSecret := sent.Event != nil && sent.Event.Secret != ""
@@ -146,8 +148,10 @@ func (h Handler) checkTakeover(before, sent *schedule.Schedule) error {
 		if err != nil || len(reached.PersonalServers) == 0 {
 			return err
 		}
-		return fault.New(fault.Conflict, "The trigger belongs to %s, who knows its secret, and its runs would use your personal "+
-			"login at %s. To take it over, event.secret must be set.", before.PrincipalID, fault.Enumerate(reached.PersonalServers),
+		return fault.New(fault.Conflict,
+			"The trigger belongs to %s, who knows its secret, and its runs would use your personal "+
+				"login at %s. To take it over, event.secret must be set.",
+			before.PrincipalID, fault.Enumerate(reached.PersonalServers),
 		).With("field", "schedule.event.secret")
 	})
 }

@@ -60,7 +60,8 @@ type runWait struct {
 	index   uint64
 }
 
-// wait returns when the run has ended or needs a person, or after d. It counts as an event stream.
+// wait returns when the run has ended or needs a person, or after d. The wait counts as an event
+// stream.
 func (w *runWait) wait(d time.Duration) (err error) {
 	if w.allowed, err = w.h.Checks.RecheckScope(tenancy.RunsRead); err != nil {
 		return err
@@ -99,7 +100,7 @@ func (w *runWait) endedBeforeDrain() bool {
 	return done && err == nil
 }
 
-// follow waits for w.run. It returns false if that was replaced by a run that has to be followed.
+// follow waits for w.run. It returns false if w.run was replaced by a run that has to be followed.
 func (w *runWait) follow(ctx context.Context) (done bool, err error) {
 	runID := w.run.ID
 	stopped, release := w.h.services.Events.WatchStops(w.h.Auth.TenantID, runID)
@@ -131,7 +132,10 @@ func (w *runWait) follow(ctx context.Context) (done bool, err error) {
 
 // refresh reads the run or its last replacement, and reports whether the wait is over.
 func (w *runWait) refresh(ctx context.Context) (done bool, err error) {
-	queries, tenantID, read := w.h.services.RunQueries, w.h.Auth.TenantID, storage.Read{MinIndex: w.index}
+	queries := w.h.services.RunQueries
+	tenantID := w.h.Auth.TenantID
+	read := storage.Read{MinIndex: w.index}
+
 	for runID := w.run.ID; runID != ""; runID = w.run.ReplacedBy {
 		r, index, err := queries.Get(ctx, read, tenantID, runID)
 		if err != nil {
@@ -143,7 +147,8 @@ func (w *runWait) refresh(ctx context.Context) (done bool, err error) {
 		return w.run.Status.Final(), err
 	}
 	for _, needs := range []run.Needs{run.NeedsApproval, run.NeedsAnswer} {
-		calls, _, _, err := queries.ListCalls(ctx, read, tenantID, query.CallFilter{RunID: w.run.ID, Needs: needs}, "", 1)
+		filter := query.CallFilter{RunID: w.run.ID, Needs: needs}
+		calls, _, _, err := queries.ListCalls(ctx, read, tenantID, filter, "", 1)
 		if err != nil || len(calls) > 0 {
 			return true, err
 		}

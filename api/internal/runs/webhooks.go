@@ -15,7 +15,8 @@ import (
 func (h Handler) Webhooks() request.Resource[webhook.Webhook, webhook.Webhook] {
 	s := h.services.Webhooks
 	return request.Resource[webhook.Webhook, webhook.Webhook]{
-		Noun: "webhook", Plural: "webhooks", Param: "webhook_id", Get: s.Get, List: s.List, Put: s.Put, Delete: s.Delete,
+		Noun: "webhook", Plural: "webhooks", Param: "webhook_id",
+		Get: s.Get, List: s.List, Put: s.Put, Delete: s.Delete,
 		Updated: func(v *webhook.Webhook) time.Time { return v.UpdatedAt },
 		Owner:   func(w *webhook.Webhook) (id, tenantID *string) { return &w.ID, &w.TenantID },
 		Plan:    h.webhookPlanner(),
@@ -32,22 +33,28 @@ func (h Handler) Webhooks() request.Resource[webhook.Webhook, webhook.Webhook] {
 func (h Handler) webhookAgentWarnings(w *webhook.Webhook) (out []string) {
 	for _, agentID := range w.AgentIDs {
 		if h.warnings().AgentMissing(agentID) {
-			out = append(out, "There is no agent "+agentID+"; the webhook receives no events for this agent until the agent is created.")
+			out = append(out, "There is no agent "+agentID+"; the webhook receives no events for this agent "+
+				"until the agent is created.")
 		}
 	}
 	return out
 }
 
+// ListDeliveries responds with a page of a webhook's deliveries.
 func (h Handler) ListDeliveries() error {
 	webhookID, err := h.PathID("webhook_id")
 	if err != nil {
 		return err
 	}
-	return request.ListPage(h.Call, "deliveries", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]webhook.Delivery, string, uint64, error) {
+	list := func(
+		ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+	) ([]webhook.Delivery, string, uint64, error) {
 		return h.services.Webhooks.Deliveries(ctx, r, tenantID, webhookID, cursor, limit)
-	})
+	}
+	return request.ListPage(h.Call, "deliveries", list)
 }
 
+// Redeliver queues a delivery of a webhook again.
 func (h Handler) Redeliver() error {
 	webhookID, err := h.PathID("webhook_id")
 	if err != nil {

@@ -13,8 +13,9 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// OfAgent returns what an agent names that doesn't exist or that its tenant may not use. These are no errors: an agent may be
-// stored before its tools, its policy and its model are there. What can't be found out now is not warned of.
+// OfAgent warns of the objects that an agent names, and that don't exist or that its tenant may not
+// use. These are not errors: an agent may be stored before its tools, its policy and its model
+// exist. What can't be found out now causes no warning.
 func (f Finder) OfAgent(a *agent.Agent) []string {
 	var out []string
 	warn := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
@@ -23,32 +24,35 @@ func (f Finder) OfAgent(a *agent.Agent) []string {
 		return nil
 	}
 	caller.AgentID, caller.PolicyID = a.ID, a.PolicyID
+
 	entitled := caller.Tenant.Entitlements.ToolIDsAllowed
+	isEntitled := func(t agent.Tool) bool { return t.In(entitled) }
 	for _, toolID := range a.ToolIDs {
 		t, _, err := f.services.Catalog.GetTool(f.Context(), storage.Read{}, a.TenantID, toolID)
 		switch {
 		case fault.Is(err, fault.NotFound) && !f.Planned.HasTool(toolID):
 			warn("Tool %s not found; runs of this agent will fail until the tool is added.", toolID)
-		case err == nil && entitled != nil && !t.In(entitled) && !slices.ContainsFunc(t.Offered(), func(o agent.Tool) bool { return o.In(entitled) }):
+		case err == nil && entitled != nil && !t.In(entitled) && !slices.ContainsFunc(t.Offered(), isEntitled):
 			warn("The tenant may not use the tool %s; the agent will run without it.", toolID)
 		}
 	}
 
 	policyID := cmp.Or(a.PolicyID, caller.Tenant.DefaultPolicyID)
-	if _, _, err := f.services.Rulesets.Get(f.Context(), storage.Read{}, a.TenantID, policyID); fault.Is(err, fault.NotFound) {
+	_, _, err = f.services.Rulesets.Get(f.Context(), storage.Read{}, a.TenantID, policyID)
+	if fault.Is(err, fault.NotFound) {
 		if !f.Planned.HasRuleset(policyID) {
 			warn("Ruleset %s not found; runs of this agent will fail until the ruleset is created.", policyID)
 		}
 		caller.PolicyID = policy.DefaultID // so that only a missing model fails the lookup
 	}
 
-	if a.OnlyTool != "" { // it calls no model
+	if a.OnlyTool != "" { // the agent calls no model
 		return append(out, f.tokenPriceWarnings(a)...)
 	}
 	try := &model.ChatRequest{ModelRef: a.ModelRef, Messages: []model.Message{{Role: "user", Content: "?"}}}
 	if _, err := f.services.Models.Explain(f.Context(), caller, try); fault.Is(err, fault.NotFound) {
-		warn("Model %s not found or not allowed for this tenant; runs of this agent will fail until the model is available.",
-			a.ModelRef)
+		warn("Model %s not found or not allowed for this tenant; "+
+			"runs of this agent will fail until the model is available.", a.ModelRef)
 	}
 	return out
 }
@@ -66,8 +70,8 @@ func (f Finder) AgentMissing(agentID string) bool {
 	return err == nil && hosted == nil
 }
 
-// tokenPriceWarnings warns of the offers that charge only for tokens of a, which has none. It tells
-// only callers who may read offers.
+// tokenPriceWarnings warns of the offers that charge only for the tokens of a, which uses no
+// tokens. It tells only callers who may read offers.
 func (f Finder) tokenPriceWarnings(a *agent.Agent) (out []string) {
 	if !f.Auth.Has(tenancy.TenantsAdmin) && !f.Auth.Has(tenancy.PlatformAdmin) {
 		return nil

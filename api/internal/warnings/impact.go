@@ -6,7 +6,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// OfImpact returns what check finds in a tenant. A warning is no reason to fail, so it ignores errors.
+// OfImpact returns what check finds in a tenant. A warning is no reason to fail, so OfImpact
+// ignores errors.
 func (f Finder) OfImpact(tenantID string, check func(*impact.Checker) []string) (found []string) {
 	o := impact.Options{
 		Definitions: f.services.Catalog.Commands(), TenantID: tenantID, Organization: f.services.Organization,
