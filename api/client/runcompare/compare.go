@@ -25,6 +25,9 @@ const (
 	Skipped  = "skipped"
 )
 
+// FailedEarly is the reason for skipping a run whose replay got further than the run did.
+const FailedEarly = "it failed before its next call had a result"
+
 // Result compares a run with its repetition.
 type Result struct {
 	SourceID string `json:"source_run_id"`
@@ -143,6 +146,3 @@ func sameAnswer(a, b *client.Text) bool {
 	sameOutput := a.Text == b.Text || sameValue
 	return sameOutput && slices.EqualFunc(a.ToolCalls, b.ToolCalls, sameCall)
 }
-
-// FailedEarly is the reason for skipping a run whose replay got further than the run did.
-const FailedEarly = "it failed before its next call had a result"

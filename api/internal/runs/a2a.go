@@ -15,6 +15,10 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+// a2aSilence is how long a stream for a client of the Agent2Agent protocol may be silent before it
+// gets a comment, so that nothing on the way takes the stream for dead.
+const a2aSilence = 3 * time.Second
+
 // A2A speaks the Agent2Agent protocol.
 type A2A interface {
 	// Card returns the card of an agent that is served at url. outside is nil unless the agent is
@@ -71,10 +75,6 @@ type A2AAnswer struct {
 	// off.
 	Stream func(ctx context.Context, send func(frames []byte) error) error
 }
-
-// a2aSilence is how long a stream for a client of the Agent2Agent protocol may be silent before it
-// gets a comment, so that nothing on the way takes the stream for dead.
-const a2aSilence = 3 * time.Second
 
 // CallAgent responds to a request of the Agent2Agent protocol.
 func (h Handler) CallAgent() error {

@@ -13,6 +13,12 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+const (
+	// defaultMCPWait ends a tool call before the 60 s after which most clients give up.
+	defaultMCPWait    = 50 * time.Second
+	maxMCPWaitSeconds = 3600
+)
+
 // MCP serves agents as tools of the Model Context Protocol.
 type MCP interface {
 	// Serve responds to q, which was read from the body of r. It blocks for up to q.Wait.
@@ -39,12 +45,6 @@ type MCPRequest struct {
 	// OwnAgent returns a callable agent if the tenant has its definition, and otherwise nil.
 	OwnAgent func(ctx context.Context, agentID string) (*callable.Agent, error)
 }
-
-const (
-	// defaultMCPWait ends a tool call before the 60 s after which most clients give up.
-	defaultMCPWait    = 50 * time.Second
-	maxMCPWaitSeconds = 3600
-)
 
 // ServeMCP responds to a message of the Model Context Protocol.
 func (h Handler) ServeMCP() error {
