@@ -34,6 +34,24 @@ func (h Handler) Rulesets() request.Resource[sentRuleset, policy.Stored] {
 	}
 }
 
+func (h Handler) rulesetPlanner() *request.PutPlanner[sentRuleset, policy.Stored] {
+	rulesets := h.services.Rulesets
+	return &request.PutPlanner[sentRuleset, policy.Stored]{
+		Manage:    rulesets.Manage,
+		Set:       func(r *sentRuleset) string { return r.ManagedBy },
+		ManagedBy: func(r *policy.Stored) *string { return &r.ManagedBy },
+		Compare: func(r sentRuleset) (before, after *policy.Stored, err error) {
+			if err = rulesets.Check(h.Context(), h.Auth.TenantID, &r.Ruleset); err == nil {
+				before, err = request.StoredOrNil(h.Call, r.ID, rulesets.Get)
+			}
+			if before != nil && before.CreatedAt.IsZero() { // built in; the tenant's own would take its place
+				before = nil
+			}
+			return before, &policy.Stored{Ruleset: r.Ruleset}, err
+		},
+	}
+}
+
 func (h Handler) CheckPolicy() error {
 	var body struct {
 		Check *struct {
@@ -68,22 +86,4 @@ func (h Handler) CheckPolicy() error {
 		RequestID string `json:"request_id"`
 		model.PolicyOutcome
 	}{requestID(body.Check.RequestID), withEmptyLists(outcome)}))
-}
-
-func (h Handler) rulesetPlanner() *request.PutPlanner[sentRuleset, policy.Stored] {
-	rulesets := h.services.Rulesets
-	return &request.PutPlanner[sentRuleset, policy.Stored]{
-		Manage:    rulesets.Manage,
-		Set:       func(r *sentRuleset) string { return r.ManagedBy },
-		ManagedBy: func(r *policy.Stored) *string { return &r.ManagedBy },
-		Compare: func(r sentRuleset) (before, after *policy.Stored, err error) {
-			if err = rulesets.Check(h.Context(), h.Auth.TenantID, &r.Ruleset); err == nil {
-				before, err = request.StoredOrNil(h.Call, r.ID, rulesets.Get)
-			}
-			if before != nil && before.CreatedAt.IsZero() { // built in; the tenant's own would take its place
-				before = nil
-			}
-			return before, &policy.Stored{Ruleset: r.Ruleset}, err
-		},
-	}
 }

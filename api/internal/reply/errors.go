@@ -11,12 +11,6 @@ import (
 	"github.com/nexixai/agentos/model"
 )
 
-// ForAnthropic returns f with Anthropic's error type.
-func (f Failure) ForAnthropic(correlationID string) AnthropicError {
-	f.Type = anthropicType(f.Code)
-	return AnthropicError{Type: "error", Error: f, CorrelationID: correlationID}
-}
-
 var statuses = map[fault.Code]int{
 	fault.InvalidRequest: 400, fault.Unauthorized: 401, fault.Forbidden: 403, fault.PolicyBlocked: 403, fault.NotFound: 404,
 	fault.MethodNotAllowed: 405, fault.Conflict: 409, fault.UnsupportedCapability: 409, fault.PayloadTooLarge: 413,
@@ -132,4 +126,10 @@ type Failure struct {
 func FailureOf(err error) Failure {
 	b, _ := ErrorOf(err, true)
 	return Failure{b.Code, b.Message, b.Retryable, b.Details, b.Type, b.Param}
+}
+
+// ForAnthropic returns f with Anthropic's error type.
+func (f Failure) ForAnthropic(correlationID string) AnthropicError {
+	f.Type = anthropicType(f.Code)
+	return AnthropicError{Type: "error", Error: f, CorrelationID: correlationID}
 }

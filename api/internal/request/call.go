@@ -85,6 +85,8 @@ type Call struct {
 	Took           time.Duration // for streams: the time until the response began
 }
 
+func (c *Call) Context() context.Context { return c.Request.Context() }
+
 // Route is the part of a route that decides how its requests are read and answered.
 type Route struct {
 	Method   string
@@ -100,5 +102,3 @@ type Route struct {
 	// TakesRuns is set if errors say whether a forwarded run has certainly not been accepted.
 	TakesRuns bool
 }
-
-func (c *Call) Context() context.Context { return c.Request.Context() }

@@ -8,6 +8,9 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+// envelopeFields holds the members that any body may contain in addition to its own, as raw JSON.
+type envelopeFields struct{ auth, correlationID, traceparent, tenantID []byte }
+
 func (e *envelopeFields) take(name, raw []byte) {
 	switch string(name) {
 	case "auth":
@@ -20,9 +23,6 @@ func (e *envelopeFields) take(name, raw []byte) {
 		e.tenantID = raw
 	}
 }
-
-// envelopeFields holds the members that any body may contain in addition to its own, as raw JSON.
-type envelopeFields struct{ auth, correlationID, traceparent, tenantID []byte }
 
 // textOf returns the string that raw contains, or "" for anything else: a malformed member is ignored, as it is only a hint.
 func textOf(raw []byte) (s string) {

@@ -120,6 +120,21 @@ func (c *Call) StreamHead() error {
 	return nil
 }
 
+// eventStream sends one cursor's events to one client.
+type eventStream struct {
+	log *zap.Logger
+	// behind returns an error while this node doesn't learn what happens in its cluster.
+	behind  func() error
+	streams *StreamRegistry
+	cursor  *event.Cursor
+	// allowed checks the reader's rights again: a key may have been revoked, a tenant disabled, a peering suspended.
+	allowed func(context.Context) error
+	first   []byte // what the stream begins with
+	// patience, if set, is how long a stream may be idle before it takes over its connection.
+	patience time.Duration
+	checked  time.Time // when the reader's rights were last checked
+}
+
 // run writes what the cursor yields until the run has ended or an error occurs; then it has closed the cursor and out. If the
 // stream was idle for longer than its patience, quiet is true, both are still open, and the stream continues elsewhere.
 func (st *eventStream) run(ctx context.Context, out frameSink) (quiet bool) {
@@ -194,19 +209,4 @@ func (st *eventStream) flush(ctx context.Context, out frameSink) {
 			return
 		}
 	}
-}
-
-// eventStream sends one cursor's events to one client.
-type eventStream struct {
-	log *zap.Logger
-	// behind returns an error while this node doesn't learn what happens in its cluster.
-	behind  func() error
-	streams *StreamRegistry
-	cursor  *event.Cursor
-	// allowed checks the reader's rights again: a key may have been revoked, a tenant disabled, a peering suspended.
-	allowed func(context.Context) error
-	first   []byte // what the stream begins with
-	// patience, if set, is how long a stream may be idle before it takes over its connection.
-	patience time.Duration
-	checked  time.Time // when the reader's rights were last checked
 }

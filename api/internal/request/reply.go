@@ -12,6 +12,12 @@ import (
 	"github.com/nexixai/agentos/api/internal/reply"
 )
 
+// WriteTimeout is the time limit for one write to a client that reads slowly.
+const WriteTimeout = 15 * time.Second
+
+// smallAnswer is the size of the largest response that is written without a deadline, in bytes.
+const smallAnswer = 4 << 10
+
 // Result responds with what a service has returned: its error, or else the members according to the state at index.
 func (c *Call) Result(index uint64, err error, status int, members ...reply.Field) error {
 	if err != nil {
@@ -73,9 +79,6 @@ func (c *Call) WriteBody(status int, kind string, b []byte) error {
 	_, _ = c.Writer.Write(b)
 	return nil
 }
-
-// smallAnswer is the size of the largest response that is written without a deadline, in bytes.
-const smallAnswer = 4 << 10
 
 // NoContent responds with status 204, according to the state at index, or with err.
 func (c *Call) NoContent(index uint64, err error) error {
@@ -159,9 +162,6 @@ func (c *Call) mayBeOutdated() bool {
 	returning := c.CatchingUp && c.Query.Get("consistency") != "linearizable"
 	return returning || c.node.Store.Status().Leader == "" || c.node.Behind() != nil
 }
-
-// WriteTimeout is the time limit for one write to a client that reads slowly.
-const WriteTimeout = 15 * time.Second
 
 // WarningFields returns a response's warnings and, for programs, the rulesets that OfRedaction has found.
 func (c *Call) WarningFields(texts []string) []reply.Field {

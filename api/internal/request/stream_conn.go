@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+var crlf = []byte("\r\n")
+
 // connSink continues a chunked response (RFC 9112, section 7.1) on a hijacked connection. The last chunk is only ever written
 // after the final event; then the connection is returned to the server that it came from.
 type connSink struct {
@@ -23,8 +25,6 @@ func (s *connSink) WriteFrames(frames []byte) error {
 	_, err := bufs.WriteTo(s.conn)
 	return err
 }
-
-var crlf = []byte("\r\n")
 
 func (s *connSink) Finish() {
 	_ = s.conn.SetWriteDeadline(time.Now().Add(WriteTimeout))

@@ -5,25 +5,6 @@ import (
 	"time"
 )
 
-func (s *StreamWriter) WriteFrames(frames []byte) error { return WriteNow(s.w, s.rc, frames) }
-
-// Write implements io.Writer.
-func (s *StreamWriter) Write(b []byte) (int, error) {
-	if err := s.WriteFrames(b); err != nil {
-		return 0, err
-	}
-	return len(b), nil
-}
-
-func (s *StreamWriter) Finish() { s.ok = true }
-
-// Close aborts an incomplete stream, so that the client can't mistake its end for that of the run.
-func (s *StreamWriter) Close() {
-	if !s.ok {
-		panic(http.ErrAbortHandler)
-	}
-}
-
 // frameSink takes complete frames. finish marks the stream as complete; close ends it, complete or not.
 type frameSink interface {
 	WriteFrames(frames []byte) error
@@ -41,6 +22,25 @@ type StreamWriter struct {
 // NewStreamWriter returns a writer that sends each part of a long response at once.
 func (c *Call) NewStreamWriter() *StreamWriter {
 	return &StreamWriter{w: c.Writer, rc: http.NewResponseController(c.Writer)}
+}
+
+func (s *StreamWriter) WriteFrames(frames []byte) error { return WriteNow(s.w, s.rc, frames) }
+
+// Write implements io.Writer.
+func (s *StreamWriter) Write(b []byte) (int, error) {
+	if err := s.WriteFrames(b); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
+func (s *StreamWriter) Finish() { s.ok = true }
+
+// Close aborts an incomplete stream, so that the client can't mistake its end for that of the run.
+func (s *StreamWriter) Close() {
+	if !s.ok {
+		panic(http.ErrAbortHandler)
+	}
 }
 
 // WriteNow writes one part of a stream, which the client has to accept within WriteTimeout. The deadline is removed afterwards,

@@ -51,6 +51,24 @@ func (s *StreamRegistry) Begin(tenantID string) (*streamSlot, error) {
 	return l, nil
 }
 
+func (s *StreamRegistry) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.n
+}
+
+func (s *StreamRegistry) Draining() bool { return s.ctx.Err() != nil }
+
+func (s *StreamRegistry) Drain(ctx context.Context) {
+	s.cancel()
+	done := make(chan struct{})
+	go func() { s.wg.Wait(); close(done) }()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
 // streamSlot is the registration of one stream.
 type streamSlot struct {
 	s        *StreamRegistry
@@ -68,22 +86,4 @@ func (l *streamSlot) End() {
 	}
 	l.s.mu.Unlock()
 	l.s.wg.Done()
-}
-
-func (s *StreamRegistry) Len() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.n
-}
-
-func (s *StreamRegistry) Draining() bool { return s.ctx.Err() != nil }
-
-func (s *StreamRegistry) Drain(ctx context.Context) {
-	s.cancel()
-	done := make(chan struct{})
-	go func() { s.wg.Wait(); close(done) }()
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
 }
