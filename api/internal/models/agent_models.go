@@ -37,21 +37,23 @@ func (h Handler) agentNamed(t *tenancy.Tenant, modelRef string) (agentID string,
 	return agentID, !slices.ContainsFunc(infos, func(m model.Info) bool { return m.HasID(modelRef) })
 }
 
-// agentProducer is producer for an agent: it finds or creates the run that answers.
+// agentProducer is producerFor for an agent: it finds or creates the run that answers.
 func (h Handler) agentProducer(
 	caller model.Caller, agentID string, req *model.ChatRequest, chain agentmodel.Chain, streamed bool,
 ) (chatProducer, func(error), error) {
 	if !h.Auth.Has(tenancy.RunsCreate) {
-		return nil, nil, fault.New(fault.Forbidden, "The credential lacks the scope %s, which is required to call an agent.",
-			tenancy.RunsCreate).
+		return nil, nil, fault.New(fault.Forbidden,
+			"The credential lacks the scope %s, which is required to call an agent.", tenancy.RunsCreate).
 			With("scope", string(tenancy.RunsCreate))
 	}
 	own, details, err := h.findAgent(agentID)
 	notFound := err
-	switch side := agentmodel.IsSideCall(h.Request.Header, req, streamed); {
-	case err != nil && (side || !fault.Is(err, fault.NotFound)): // creating the run finds agents that are newer
+	side := agentmodel.IsSideCall(h.Request.Header, req, streamed)
+	runMayFindAgent := !side && fault.Is(err, fault.NotFound) // creating the run finds agents that are newer
+	switch {
+	case err != nil && !runMayFindAgent:
 		return nil, nil, err
-	case !ownership.MayRun(h.Auth, agentID): // it must not attach to the run of another of its keys
+	case !ownership.MayRun(h.Auth, agentID): // the caller must not attach to the run of another of its keys
 		return nil, nil, notFound
 	case side:
 		return h.sideCall(caller, own, req), func(error) {}, nil
@@ -63,15 +65,18 @@ func (h Handler) agentProducer(
 	by := h.Actor()
 	by.Idem = nil
 	services := agentmodel.Services{
-		Runs: h.services.Runs, Queries: h.services.RunQueries, Chats: h.services.Chats, Events: h.services.Events, Files: h.services.Files,
+		Runs: h.services.Runs, Queries: h.services.RunQueries, Chats: h.services.Chats,
+		Events: h.services.Events, Files: h.services.Files,
 	}
 	retentionMS, err := h.runRetention(caller.Tenant, agentID, own)
 	if err != nil {
 		return nil, nil, err
 	}
 	started, err := agentmodel.Start(h.Context(), services, &agentmodel.Request{
-		AgentID: agentID, Chat: req, Header: h.Request.Header, Actor: by, Meta: h.RunMeta(), Origin: h.Origin(), Chain: chain, UserID: h.UserID,
-		HasSchema: len(details.OutputSchema) > 0, RetentionMS: retentionMS, Reauthorize: reauthorize, Stopping: h.services.Stopping,
+		AgentID: agentID, Chat: req, Header: h.Request.Header, Actor: by, Meta: h.RunMeta(),
+		Origin: h.Origin(), Chain: chain, UserID: h.UserID,
+		HasSchema: len(details.OutputSchema) > 0, RetentionMS: retentionMS,
+		Reauthorize: reauthorize, Stopping: h.services.Stopping,
 		Organization: h.services.Organization, Streamed: streamed, WaitsEnded: h.services.WaitsEnded,
 		Reversible: func(ctx context.Context) bool { // a worker keeps the ruleset with which it began
 			return h.isReversible(ctx, own, caller.Tenant) || h.isReversibleNow(ctx, agentID)
@@ -84,15 +89,17 @@ func (h Handler) agentProducer(
 	}
 
 	if err := started.CancelAbandoned(h.Context()); err != nil { // the chat's next turn tries again
-		h.Log.Warn("failed to cancel the abandoned runs of a chat", zap.String("run_id", started.RunID()), zap.Error(err))
+		h.Log.Warn("failed to cancel the abandoned runs of a chat",
+			zap.String("run_id", started.RunID()), zap.Error(err))
 	}
 
 	h.ignoreParameters(started.Ignored)
 	h.Writer.Header().Set("X-AgentOS-Run-Id", started.RunID())
-	answered := false // stays so if the connection is cut by a panic, which leaves no error
+	answered := false // stays false if the connection is cut by a panic, which leaves no error
 	complete := func(sink func(model.Delta) error) (*model.ChatResult, error) {
 		r, err := started.Answer(h.Context(), sink)
-		if answered = err == nil; errors.Is(err, agentmodel.ErrInterrupted) {
+		answered = err == nil
+		if errors.Is(err, agentmodel.ErrInterrupted) {
 			h.Log.Info("failed to wait for the agent's reply; closing the connection so that the client can retry",
 				zap.String("run_id", started.RunID()), zap.Error(err))
 			panic(http.ErrAbortHandler)
@@ -123,7 +130,8 @@ func (h Handler) isReversibleNow(ctx context.Context, agentID string) bool {
 	return h.isReversible(ctx, own, tenant)
 }
 
-// isReversible reports whether an agent's ruleset is reversible, and true if that is unknown. own may be nil.
+// isReversible reports whether an agent's ruleset is reversible, and returns true if the ruleset is
+// unknown. own may be nil.
 func (h Handler) isReversible(ctx context.Context, own *agent.Agent, tenant *tenancy.Tenant) bool {
 	if own == nil {
 		return true
@@ -134,19 +142,22 @@ func (h Handler) isReversible(ctx context.Context, own *agent.Agent, tenant *ten
 	return err != nil || ruleset.Reversible
 }
 
-// sideCall returns what answers a request for a title or the like: the model of the tenant's own
-// agent, or the default tier if own is nil.
+// sideCall returns the producer for a request for a title or the like. The producer calls the model
+// of the tenant's own agent, or the default tier if own is nil.
 func (h Handler) sideCall(caller model.Caller, own *agent.Agent, req *model.ChatRequest) chatProducer {
 	modelRef, instructions := model.DefaultModelRef, ""
 	if own != nil {
-		modelRef, instructions, caller.AgentID, caller.PolicyID = own.ModelRef, own.Instructions, own.ID, own.PolicyID
+		modelRef, instructions = own.ModelRef, own.Instructions
+		caller.AgentID, caller.PolicyID = own.ID, own.PolicyID
 	}
 	return h.modelProducer(caller, agentmodel.SideRequest(req, modelRef, instructions))
 }
 
-// findAgent returns the details of an agent that the tenant can call, with its definition if it has one.
+// findAgent returns the details of an agent that the tenant can call, and the agent's definition if
+// the tenant has defined the agent.
 func (h Handler) findAgent(agentID string) (*agent.Agent, agent.Details, error) {
-	none := fault.New(fault.NotFound, "There is no agent %.128q; see GET /v1/models for the available agents.", agentID).
+	none := fault.New(fault.NotFound,
+		"There is no agent %.128q; see GET /v1/models for the available agents.", agentID).
 		With("param", "model")
 	if !id.Valid(agentID) || !ownership.MayRun(h.Auth, agentID) {
 		return nil, agent.Details{}, none
@@ -175,13 +186,15 @@ func (h Handler) suggestAgent(modelRef string, err error) error {
 	if _, _, missing := h.findAgent(agentID); missing != nil {
 		return err
 	}
-	return fault.New(fault.NotFound, "%s Did you mean %s%s?", f.Message, agentmodel.Prefix, agentID).With("param", "model")
+	return fault.New(fault.NotFound, "%s Did you mean %s%s?", f.Message, agentmodel.Prefix, agentID).
+		With("param", "model")
 }
 
 // chainOf returns the position of an exchange among stored responses.
 func chainOf(x Exchange, info AnswerInfo) (chain agentmodel.Chain) {
 	if r, ok := x.(ResponseExchange); ok {
-		if chain.PreviousID = r.PreviousID(); r.Stores() {
+		chain.PreviousID = r.PreviousID()
+		if r.Stores() {
 			chain.ID = info.ID
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // Anthropic converts requests and responses in Anthropic's Messages format. Package api/anthropic
-// implements it. A member that can't be supported is reported by name, as fault.InvalidRequest.
+// implements it. A field that can't be supported is reported by name, as fault.InvalidRequest.
 type Anthropic interface {
 	// Messages decodes the body of POST /v1/messages.
 	Messages(body *strictjson.Object) (Exchange, error)
@@ -19,6 +19,7 @@ type Anthropic interface {
 	Count(body *strictjson.Object) (Exchange, error)
 }
 
+// CreateMessage serves a chat request in Anthropic's Messages format.
 func (h Handler) CreateMessage() error {
 	body, err := h.ScanBody()
 	if err != nil {
@@ -32,6 +33,7 @@ func (h Handler) CreateMessage() error {
 	return h.serveExchange(x, h.answerInfo("msg_"), nil)
 }
 
+// CountTokens responds with the number of input tokens of a request in Anthropic's Messages format.
 func (h Handler) CountTokens() error {
 	body, err := h.ScanBody()
 	if err != nil {
@@ -50,7 +52,8 @@ func (h Handler) CountTokens() error {
 		if err != nil {
 			return err
 		}
-		if req.ModelRef = model.DefaultModelRef; own != nil { // the model of an agent elsewhere isn't known
+		req.ModelRef = model.DefaultModelRef // the model of an agent elsewhere isn't known
+		if own != nil {
 			req.ModelRef, caller.PolicyID = own.ModelRef, own.PolicyID
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // maxAnthropicPage is the largest limit that Anthropic's clients send for the list of models.
 const maxAnthropicPage = 1000
 
-// anthropicModel has the members of a model that Anthropic's libraries read beside its id.
+// anthropicModel has the fields of a model that Anthropic's libraries read beside its id.
 type anthropicModel struct {
 	Type           string    `json:"type"`
 	DisplayName    string    `json:"display_name"`
@@ -29,7 +29,7 @@ func anthropicModelOf(m *model.Info) anthropicModel {
 	return anthropicModel{"model", m.ID, time.Unix(m.Created, 0).UTC(), m.ContextWindowTokens, m.MaxOutputTokens}
 }
 
-// listAnthropicModels is ListModels with the members and the pagination of Anthropic's list.
+// listAnthropicModels is ListModels with the fields and the pagination of Anthropic's list.
 func (h Handler) listAnthropicModels() error {
 	read, err := h.ReadOptions()
 	if err != nil {
@@ -61,7 +61,7 @@ func (h Handler) listAnthropicModels() error {
 }
 
 // anthropicPage returns the models that limit, after_id, before_id and cursor select, and whether
-// there are more in the direction of reading.
+// there are more models in the direction of reading.
 func (h Handler) anthropicPage(infos []model.Info) (page []model.Info, next string, more bool, err error) {
 	limit := maxAnthropicPage
 	if v := h.Query.Get("limit"); v != "" {
@@ -71,7 +71,9 @@ func (h Handler) anthropicPage(infos []model.Info) (page []model.Info, next stri
 	}
 	after, before := positionOf(infos, h.Query.Get("after_id")), positionOf(infos, h.Query.Get("before_id"))
 	infos = slices.DeleteFunc(slices.Clone(infos), func(m model.Info) bool {
-		return listPosition(m) <= after || before != "" && listPosition(m) >= before
+		tooEarly := listPosition(m) <= after
+		tooLate := before != "" && listPosition(m) >= before
+		return tooEarly || tooLate
 	})
 	if before != "" {
 		slices.SortFunc(infos, func(a, b model.Info) int { return strings.Compare(listPosition(a), listPosition(b)) })

@@ -26,7 +26,7 @@ type backendFacts struct {
 	inCluster bool
 }
 
-// judgeBackend returns whether a backend is healthy, and what the caller should know about it.
+// judgeBackend returns whether a backend is healthy, and what the caller should know about its health.
 func (h Handler) judgeBackend(f backendFacts) (healthy bool, reason string) {
 	afterRepair := fmt.Sprintf("After the repair, run 'agentos models test %s'.", f.name)
 	circuit := slices.IndexFunc(f.last.Circuits, func(o route.ModelOutcome) bool {
@@ -39,7 +39,8 @@ func (h Handler) judgeBackend(f backendFacts) (healthy bool, reason string) {
 	case f.probed != nil:
 		return false, messageOf(f.probed)
 	case f.last.Failure != "":
-		return false, fmt.Sprintf("The last call%s failed at %s: %s. %s", f.caller(), inUTC(f.last.At), f.last.Failure, afterRepair)
+		return false, fmt.Sprintf("The last call%s failed at %s: %s. %s",
+			f.caller(), inUTC(f.last.At), f.last.Failure, afterRepair)
 	case circuit >= 0:
 		o := f.last.Circuits[circuit]
 		return false, fmt.Sprintf("The model %.200q has failed repeatedly for the tenant %s, last at %s: %s. %s",
@@ -67,7 +68,7 @@ func describeCutOff(members []string) string {
 	return fmt.Sprintf("The members %s can't reach the backend.", fault.Enumerate(members))
 }
 
-// messageOf returns "" for nil.
+// messageOf returns the message of an error, or "" for nil.
 func messageOf(err error) string {
 	if err == nil {
 		return ""
@@ -77,7 +78,8 @@ func messageOf(err error) string {
 
 func inUTC(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// backendGaps returns, by backend, a member that can't use it. It prefers one at which runs fail.
+// backendGaps returns, for each backend, a member that can't use the backend. It prefers a member at
+// which runs fail.
 func (h Handler) backendGaps() map[string]eligibility.Gap {
 	if h.services.BackendGaps == nil {
 		return nil
@@ -92,7 +94,8 @@ func (h Handler) backendGaps() map[string]eligibility.Gap {
 	return gaps
 }
 
-// describeLimit says which limit a backend has hit. Only operators read the model, which is another tenant's choice.
+// describeLimit says which limit a backend has hit. Only operators read the model, which is another
+// tenant's choice.
 func (h Handler) describeLimit(l route.Limit) string {
 	subject := "A model"
 	if h.Auth.Has(tenancy.PlatformRead) {
@@ -124,7 +127,7 @@ func (h Handler) BackendWarnings() (found []string) {
 }
 
 // LastOutcomes returns each backend's last outcomes in the cluster, and the number of members. A failure
-// is left out if the backend has been changed since. thorough is as in Options.BackendOutcomes.
+// is omitted if the backend has been changed since. thorough is as in api.Options.BackendOutcomes.
 func (s *Services) LastOutcomes(ctx context.Context, thorough bool) (last map[string]route.ClusterOutcome, members int) {
 	if s.BackendOutcomes == nil {
 		return nil, 0

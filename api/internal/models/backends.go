@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+// ListBackends responds with one page of the backends that the caller may see, and their health.
 func (h Handler) ListBackends() error {
 	_, _, limit, err := h.Page()
 	if err != nil {
@@ -38,15 +39,16 @@ func (h Handler) ListBackends() error {
 	}
 	outcomes, members := h.services.LastOutcomes(h.Context(), !brief)
 	gaps := h.backendGaps()
-	type listed struct {
+	type listedBackend struct {
 		Name    string `json:"name"`
 		Healthy bool   `json:"healthy"`
 		Reason  string `json:"reason,omitempty"`
 		Kind    string `json:"kind"`
 	}
-	out := []listed{}
+	out := []listedBackend{}
 	for name, err := range health {
-		if !h.Auth.Has(tenancy.PlatformRead) && !h.services.Models.MayUse(t, name) { // which can bear the name of another tenant
+		// A backend that the tenant may not use is hidden, because it can bear the name of another tenant.
+		if !h.Auth.Has(tenancy.PlatformRead) && !h.services.Models.MayUse(t, name) {
 			continue
 		}
 
@@ -55,17 +57,18 @@ func (h Handler) ListBackends() error {
 			facts.gap = &gap
 		}
 
-		b := listed{Name: name, Kind: h.services.Backends.Kind(name)}
+		b := listedBackend{Name: name, Kind: h.services.Backends.Kind(name)}
 		b.Healthy, b.Reason = h.judgeBackend(facts)
 		out = append(out, b)
 	}
-	page, next, err := request.PageOf(h.Call, "backends", limit, out, func(b listed) string { return b.Name })
+	page, next, err := request.PageOf(h.Call, "backends", limit, out, func(b listedBackend) string { return b.Name })
 	if err != nil {
 		return err
 	}
 	return h.Reply(http.StatusOK, reply.List("backends", page), reply.Cursor(next))
 }
 
+// GetBackend responds with the backend that the path names, and its models.
 func (h Handler) GetBackend() error {
 	name, read, err := h.ReadOne("name")
 	if err != nil {
@@ -75,7 +78,8 @@ func (h Handler) GetBackend() error {
 	if err != nil {
 		return err
 	}
-	h.Index, d.Models = index, h.modelsAt(name)
+	h.Index = index
+	d.Models = h.modelsAt(name)
 	if h.IsViewer() {
 		hideCredentials(d)
 	}
@@ -93,6 +97,7 @@ func (h Handler) modelsAt(name string) []model.Info {
 	return []model.Info{}
 }
 
+// PutBackend connects a backend, or changes a connected backend.
 func (h Handler) PutBackend() error {
 	name, err := h.PathID("name")
 	if err != nil {
@@ -101,7 +106,7 @@ func (h Handler) PutBackend() error {
 	var body struct {
 		Backend *struct {
 			backend.Request
-			// A backend that was read has these.
+			// A backend that was read has these fields.
 			Tenants []string `json:"tenants"`
 			Source  string   `json:"source"`
 		} `json:"backend"`
@@ -119,7 +124,8 @@ func (h Handler) PutBackend() error {
 	if body.Tenants == nil && len(body.Backend.Tenants) > 0 {
 		body.Tenants = body.Backend.Tenants
 	}
-	if body.Backend.Owners = body.Tenants; body.Tenants == nil {
+	body.Backend.Owners = body.Tenants
+	if body.Tenants == nil {
 		body.Tenants = []string{h.Auth.TenantID}
 	}
 	done, index, err := h.services.Backends.Connect(h.Context(), h.Actor(), name, body.Backend.Request, body.Tenants)
@@ -132,20 +138,24 @@ func (h Handler) PutBackend() error {
 	done.Models, done.EmbeddingModels = h.modelsAt(name), h.services.Memory.Models(h.Context(), body.Tenants)
 	done.Warnings = append(done.Warnings, toollessWarnings(done.Models)...)
 	done.Warnings = append(done.Warnings, h.unpricedWarning(done.Kind, done.Models)...)
-	done.Warnings = append(done.Warnings, warnings.OfVariables("headers.", body.Backend.Headers, "use the literal value")...)
+	done.Warnings = append(done.Warnings,
+		warnings.OfVariables("headers.", body.Backend.Headers, "use the literal value")...)
 	h.backendEdition(done.Description)
-	return h.Result(index, nil, reply.Created(done.New), reply.Of("backend", done.Description), reply.Warnings(done.Warnings))
+	return h.Result(index, nil, reply.Created(done.New),
+		reply.Of("backend", done.Description), reply.Warnings(done.Warnings))
 }
 
-// backendEdition sets the ETag of a backend, unless it comes from the node's settings.
+// backendEdition sets the ETag of a backend, unless the backend comes from the node's settings.
 func (h Handler) backendEdition(d *backend.Description) {
 	if d.UpdatedAt != nil {
 		h.SetEdition(*d.UpdatedAt)
 	}
 }
 
+// DeleteBackend disconnects the backend that the path names.
 func (h Handler) DeleteBackend() error { return h.DeleteOne("name", h.services.Backends.Disconnect) }
 
+// TestBackend calls a model of a backend, and responds with the result.
 func (h Handler) TestBackend() error {
 	name, err := h.PathID("name")
 	if err != nil {
@@ -163,8 +173,8 @@ func (h Handler) TestBackend() error {
 	}
 
 	tested := body.Model
-	gateway, exchanges := h.services.Models.(modelReplacer)
-	automatic := exchanges && body.Model == ""
+	gateway, replaces := h.services.Models.(modelReplacer)
+	automatic := replaces && body.Model == ""
 	if automatic {
 		tested = gateway.Successor(h.Context(), name)
 	}
@@ -191,14 +201,14 @@ func (h Handler) TestBackend() error {
 	return h.Result(0, nil, http.StatusOK, reply.Of("backend_test", done), reply.Warnings(found))
 }
 
-// modelReplacer is a gateway that exchanges retired automatic models.
+// modelReplacer is a gateway that replaces retired automatic models.
 type modelReplacer interface {
 	Exchange(ctx context.Context, backend, name string, failure error) (successor string, err error)
 	Successor(ctx context.Context, backend string) string
 }
 
-// testCaller returns whose runs a test of a backend stands for: those of the request's tenant, unless
-// the backend belongs to others.
+// testCaller returns the caller whose runs a test of a backend stands for. The caller is the
+// request's tenant, unless the backend belongs to other tenants.
 func (h Handler) testCaller(name string) (model.Caller, error) {
 	d, _, err := h.services.Backends.Get(h.Context(), storage.Read{Consistency: storage.Stale}, name)
 	if err == nil && !slices.Contains(d.Tenants, h.Auth.TenantID) {
@@ -211,7 +221,7 @@ func (h Handler) testCaller(name string) (model.Caller, error) {
 	return h.ModelCaller()
 }
 
-// toollessWarnings warns of those models of one backend that can't call tools.
+// toollessWarnings warns of the models of one backend that can't call tools.
 func toollessWarnings(models []model.Info) []string {
 	var ids []string
 	for i := range models {
@@ -223,6 +233,6 @@ func toollessWarnings(models []model.Info) []string {
 		return nil
 	}
 
-	return []string{fmt.Sprintf("%s can't call tools, which agents with tools need. Unless the tier has a model that can, "+
-		"calls with tools fail.", fault.Enumerate(ids))}
+	return []string{fmt.Sprintf("%s can't call tools, which agents with tools need. "+
+		"Unless the tier has a model that can, calls with tools fail.", fault.Enumerate(ids))}
 }

@@ -16,7 +16,8 @@ import (
 func (h Handler) Budgets() request.Resource[budget.Budget, budget.Budget] {
 	s := h.services.Budgets
 	return request.Resource[budget.Budget, budget.Budget]{
-		Noun: "budget", Plural: "budgets", Param: "budget_id", Get: s.Get, List: s.List, Put: h.putBudget, Delete: h.deleteBudget,
+		Noun: "budget", Plural: "budgets", Param: "budget_id",
+		Get: s.Get, List: s.List, Put: h.putBudget, Delete: h.deleteBudget,
 		Updated:  func(b *budget.Budget) time.Time { return b.UpdatedAt },
 		Owner:    func(b *budget.Budget) (id, tenantID *string) { return &b.BudgetID, &b.TenantID },
 		Warnings: h.budgetWarnings,
@@ -31,8 +32,10 @@ func (h Handler) budgetWarnings(b *budget.Budget) []string {
 	return h.warnings().OfImpact(h.Auth.TenantID, func(k *impact.Checker) []string { return k.OfBudget(b) })
 }
 
-// putBudget returns only when no call can begin in an earlier block, where the budget would miss it.
-func (h Handler) putBudget(ctx context.Context, by tenancy.Actor, b budget.Budget) (*budget.Budget, bool, uint64, error) {
+// putBudget returns only when no call can begin in an earlier block, where the budget would miss the call.
+func (h Handler) putBudget(
+	ctx context.Context, by tenancy.Actor, b budget.Budget,
+) (*budget.Budget, bool, uint64, error) {
 	stored, isNew, index, err := h.services.Budgets.Put(ctx, by, b)
 	if err == nil {
 		err = quota.AwaitBlocks(ctx, h.services.Store, storage.Read{MinIndex: index}, b.TenantID)
@@ -49,15 +52,18 @@ func (h Handler) deleteBudget(ctx context.Context, by tenancy.Actor, budgetID st
 	return index, err
 }
 
+// ListBudgetCounters responds with one page of the counters of the tenant's budgets.
 func (h Handler) ListBudgetCounters() error {
 	only := budget.Subject{Per: h.Query.Get("per"), ID: h.Query.Get("id")}
-	return request.ListPage(h.Call, "counters",
-		func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]budget.Status, string, uint64, error) {
-			if r.Consistency != storage.Stale {
-				if err := quota.AwaitBlocks(ctx, h.services.Store, r, tenantID); err != nil {
-					return nil, "", 0, err
-				}
+	list := func(
+		ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+	) ([]budget.Status, string, uint64, error) {
+		if r.Consistency != storage.Stale {
+			if err := quota.AwaitBlocks(ctx, h.services.Store, r, tenantID); err != nil {
+				return nil, "", 0, err
 			}
-			return h.services.Budgets.Counters(ctx, r, tenantID, only, cursor, limit)
-		})
+		}
+		return h.services.Budgets.Counters(ctx, r, tenantID, only, cursor, limit)
+	}
+	return request.ListPage(h.Call, "counters", list)
 }

@@ -20,6 +20,7 @@ func (h Handler) defaultRequestID(requestID *string) {
 	}
 }
 
+// ChatCompletions serves a chat request in OpenAI's Chat Completions format.
 func (h Handler) ChatCompletions() error {
 	body, err := h.ScanBody()
 	if err != nil {
@@ -32,6 +33,7 @@ func (h Handler) ChatCompletions() error {
 	return h.serveExchange(chat, h.answerInfo("chatcmpl-"), nil)
 }
 
+// Embeddings responds with the embeddings of texts, in OpenAI's format.
 func (h Handler) Embeddings() error {
 	body, err := h.ScanBody()
 	if err != nil {
@@ -61,7 +63,8 @@ func (h Handler) embeddingModel(modelRef string) string {
 	if err != nil {
 		return ""
 	}
-	e, err := h.services.Models.ExplainEmbed(h.Context(), caller, &model.EmbedRequest{ModelRef: modelRef, Texts: []string{"?"}})
+	req := &model.EmbedRequest{ModelRef: modelRef, Texts: []string{"?"}}
+	e, err := h.services.Models.ExplainEmbed(h.Context(), caller, req)
 	if err != nil || len(e.Decision.Candidates) == 0 {
 		return ""
 	}

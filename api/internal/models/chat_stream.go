@@ -20,16 +20,16 @@ const (
 	maxPending  = 32 << 10
 )
 
-// chatStream writes one streamed answer. As long as the model is silent, which can take minutes, it sends keep-alives, so that nobody takes
-// the connection for dead.
+// chatStream writes one streamed answer. As long as the model is silent, which can take minutes, the
+// stream sends keep-alives, so that nobody takes the connection for dead.
 type chatStream struct {
 	h    Handler
 	rc   *http.ResponseController
 	chat Exchange
-	mark AnswerInfo
+	info AnswerInfo
 	save saveResult
 
-	mu        sync.Mutex  // for everything below, c and chat
+	mu        sync.Mutex  // for everything below, h and chat
 	timer     *time.Timer // calls tick
 	pending   []byte      // frames that are not written yet
 	scheduled bool        // the timer is set for pending
@@ -38,8 +38,8 @@ type chatStream struct {
 	over      bool
 }
 
-func (h Handler) newChatStream(chat Exchange, mark AnswerInfo, save saveResult) *chatStream {
-	s := &chatStream{h: h, rc: http.NewResponseController(h.Writer), chat: chat, mark: mark, save: save}
+func (h Handler) newChatStream(chat Exchange, info AnswerInfo, save saveResult) *chatStream {
+	s := &chatStream{h: h, rc: http.NewResponseController(h.Writer), chat: chat, info: info, save: save}
 	s.timer = time.AfterFunc(keepAlive, s.tick)
 	return s
 }
@@ -65,10 +65,10 @@ func (s *chatStream) delta(d model.Delta) error {
 	return s.err
 }
 
-// know takes what the headers and the first frames tell about the call, unless they have been sent.
+// know takes what the headers and the first frames tell about the call, unless the headers have been sent.
 func (s *chatStream) know(start model.Start) {
 	if !s.h.Wrote {
-		s.mark.Input = &start.Input
+		s.info.Input = &start.Input
 		s.h.ignoreParameters(start.Ignored)
 	}
 }
@@ -91,7 +91,7 @@ func (s *chatStream) begin() {
 	if !s.h.Wrote {
 		s.h.SetStreamHeaders()
 		s.h.Writer.WriteHeader(http.StatusOK)
-		_, s.err = s.h.Writer.Write(s.chat.First(s.mark))
+		_, s.err = s.h.Writer.Write(s.chat.First(s.info))
 	}
 }
 
@@ -111,8 +111,8 @@ func (s *chatStream) flush() {
 	s.timer.Reset(keepAlive)
 }
 
-// end sends the end of the answer. An error before the first part is left to the caller, as an ordinary response; after it, the error is
-// the stream's last frame.
+// end sends the end of the answer. An error before the first part is left to the caller, as an
+// ordinary response; after the first part, the error is the stream's last frame.
 func (s *chatStream) end(r *model.ChatResult, err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,10 +126,10 @@ func (s *chatStream) end(r *model.ChatResult, err error) error {
 	switch {
 	case err == nil:
 		s.know(model.Start{Input: r.Usage, Ignored: r.Route.Ignored})
-		s.send(func() []byte { return s.chat.Last(r, s.mark) })
+		s.send(func() []byte { return s.chat.Last(r, s.info) })
 		return s.err
 	case s.h.Wrote:
-		s.send(func() []byte { return s.chat.Failed(reply.FailureOf(err), s.mark) })
+		s.send(func() []byte { return s.chat.Failed(reply.FailureOf(err), s.info) })
 	}
 	return err
 }

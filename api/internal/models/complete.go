@@ -6,12 +6,13 @@ import (
 	"github.com/nexixai/agentos/model"
 )
 
-// chatProducer produces the result of a chat request. If sink isn't nil, it gets the fragments of the
+// chatProducer produces the result of a chat request. If sink isn't nil, sink gets the fragments of the
 // answer as they arrive; keep-alives may then be written concurrently.
 type chatProducer func(sink func(model.Delta) error) (*model.ChatResult, error)
 
-// producerFor returns what answers a chat request, for every model API, and may set headers of the
-// response. The caller has to call complete, and then written with the outcome of the response.
+// producerFor returns the producer that answers a chat request, for every model API, and may set
+// headers of the response. The caller has to call complete, and then written with the outcome of the
+// response.
 func (h Handler) producerFor(
 	caller model.Caller, req *model.ChatRequest, chain agentmodel.Chain, streamed bool,
 ) (complete chatProducer, written func(error), err error) {

@@ -14,7 +14,7 @@ import (
 type Exchange interface {
 	// Request returns the request in the gateway's form.
 	Request() *model.ChatRequest
-	// Ignored returns the paths of the body's members that were dropped.
+	// Ignored returns the paths of the body's fields that were dropped.
 	Ignored() []string
 	// FieldName returns the format's name for a parameter in model.RouteTaken.Ignored.
 	FieldName(parameter string) string
@@ -42,7 +42,7 @@ type AnswerInfo struct {
 	CorrelationID string
 	TenantID      string
 	UserAgent     string
-	// Input has the counts of a stream's input, if they are known when it begins.
+	// Input has the counts of a stream's input, if the counts are known when the stream begins.
 	Input *model.Usage
 }
 
@@ -57,7 +57,7 @@ func (h Handler) answerInfo(prefix string) AnswerInfo {
 // saveResult stores a result before the client gets its last bytes. An error fails the response.
 type saveResult func(*model.ChatResult) error
 
-// openExchange returns the caller and the request of x, unless the caller may not use its files.
+// openExchange returns the caller and the request of x, unless the caller may not use the request's files.
 func (h Handler) openExchange(x Exchange) (model.Caller, *model.ChatRequest, error) {
 	h.Ignored, h.FieldName = x.Ignored(), x.FieldName
 	caller, err := h.ModelCaller()
@@ -68,8 +68,8 @@ func (h Handler) openExchange(x Exchange) (model.Caller, *model.ChatRequest, err
 	return caller, req, h.checkFileScope(req)
 }
 
-// serveExchange answers x, whole or as a stream. All chat routes in a client's wire format end
-// here. save may be nil; it is never called concurrently with a method of x.
+// serveExchange responds to x, whole or as a stream. All chat routes in a client's wire format end
+// here. save may be nil, and is never called concurrently with a method of x.
 func (h Handler) serveExchange(x Exchange, info AnswerInfo, save saveResult) (err error) {
 	caller, req, err := h.openExchange(x)
 	if err != nil {

@@ -28,7 +28,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
-// Services are all that the handlers of this package can reach. They must not be copied after their first use.
+// Services are all that the handlers of this package can reach. A Services value must not be copied
+// after its first use.
 type Services struct {
 	// Organization is the name of this cluster's organisation.
 	Organization string
@@ -63,10 +64,10 @@ type Services struct {
 	// Stopping reports whether the node refuses new work. WaitsEnded reports whether no node is left
 	// that could continue a run.
 	Stopping, WaitsEnded func() bool
-	// BackendOutcomes and BackendGaps are those of api.Options. Both may be nil.
+	// BackendOutcomes and BackendGaps are described in api.Options. Both may be nil.
 	BackendOutcomes func(ctx context.Context, thorough bool) map[string]map[string]route.Outcome
 	BackendGaps     func(context.Context) []eligibility.Gap
-	// Warnings returns what finds the warnings that several packages of handlers share.
+	// Warnings returns the finder of the warnings that several packages of handlers share.
 	Warnings func(*request.Call) warnings.Finder
 
 	probes recentProbes
@@ -79,7 +80,9 @@ type Tenants interface {
 
 // Gateway is the model gateway.
 type Gateway interface {
-	Chat(ctx context.Context, caller model.Caller, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResult, error)
+	Chat(
+		ctx context.Context, caller model.Caller, req *model.ChatRequest, sink func(model.Delta) error,
+	) (*model.ChatResult, error)
 	Embed(ctx context.Context, caller model.Caller, req *model.EmbedRequest) (*model.EmbedResult, error)
 	Models(ctx context.Context, t *tenancy.Tenant) ([]model.Info, error)
 	Check(ctx context.Context, caller model.Caller, text, ruleset string) (model.PolicyOutcome, string, error)

@@ -20,7 +20,8 @@ func requestID(given string) string {
 	return id.New(id.Request)
 }
 
-// withEmptyLists replaces nil lists in an outcome with empty ones, so that they are never encoded as null.
+// withEmptyLists replaces nil lists in an outcome with empty lists, so that a list is never encoded
+// as null.
 func withEmptyLists(o model.PolicyOutcome) model.PolicyOutcome {
 	if o.Reasons == nil {
 		o.Reasons = []string{}
@@ -67,13 +68,15 @@ func (h Handler) chatRequest(v *invocationRequest) (*model.ChatRequest, error) {
 	}
 	for i := range in.Messages {
 		if len(in.Messages[i].Files) > 0 && !h.Auth.Has(tenancy.RunsRead) {
-			return nil, fault.New(fault.Forbidden, "The credential lacks the scope %s, which is required to use files in messages.",
+			return nil, fault.New(fault.Forbidden,
+				"The credential lacks the scope %s, which is required to use files in messages.",
 				tenancy.RunsRead).With("scope", string(tenancy.RunsRead))
 		}
 	}
 	return &model.ChatRequest{
-		RequestID: requestID(r.RequestID), ModelRef: r.ModelRef, Messages: in.Messages, Tools: in.Tools, ToolChoice: in.ToolChoice,
-		Requirements: r.Requirements, Temperature: r.Generation.Temperature, TopP: r.Generation.TopP, MaxOutputTokens: r.Generation.MaxOutputTokens,
+		RequestID: requestID(r.RequestID), ModelRef: r.ModelRef,
+		Messages: in.Messages, Tools: in.Tools, ToolChoice: in.ToolChoice, Requirements: r.Requirements,
+		Temperature: r.Generation.Temperature, TopP: r.Generation.TopP, MaxOutputTokens: r.Generation.MaxOutputTokens,
 	}, h.checkFileOwners(in.Messages)
 }
 
@@ -108,7 +111,8 @@ type usageInDollars struct {
 
 func inDollars(u model.Usage) usageInDollars {
 	return usageInDollars{
-		u.InputTokens, u.OutputTokens, u.TotalTokens, quota.USD(u.CostNUSD), u.CachedInputTokens, u.CacheWriteTokens, u.ReasoningTokens, u.Estimated,
+		u.InputTokens, u.OutputTokens, u.TotalTokens, quota.USD(u.CostNUSD),
+		u.CachedInputTokens, u.CacheWriteTokens, u.ReasoningTokens, u.Estimated,
 	}
 }
 
@@ -150,6 +154,7 @@ func inEnvelope(err error) error {
 	return &moved
 }
 
+// InvokeModel serves a chat or embedding request in the canonical envelope.
 func (h Handler) InvokeModel() error {
 	v, err := h.readInvocation()
 	if err != nil {
@@ -182,7 +187,8 @@ func (h Handler) invokeChat(v *invocationRequest, caller model.Caller) (invocati
 		return invocationResponse{}, err
 	}
 	return invocationResponse{
-		RequestID: req.RequestID, Status: "ok", Usage: inDollars(r.Usage), LatencyMS: r.LatencyMS, PolicyOutcome: withEmptyLists(r.PolicyOutcome), Route: r.Route,
+		RequestID: req.RequestID, Status: "ok", Usage: inDollars(r.Usage), LatencyMS: r.LatencyMS,
+		PolicyOutcome: withEmptyLists(r.PolicyOutcome), Route: r.Route,
 		Output: chatOutputOf(r),
 	}, nil
 }
@@ -202,7 +208,11 @@ type chatOutput struct {
 
 // chatOutputOf returns an answer for the client. Arguments of a tool call that aren't JSON become a string.
 func chatOutputOf(r *model.ChatResult) *chatOutput {
-	out := &chatOutput{Type: "chat", FinishReason: r.FinishReason, ToolCalls: append([]model.ToolCall{}, r.Message.ToolCalls...)}
+	out := &chatOutput{
+		Type:         "chat",
+		FinishReason: r.FinishReason,
+		ToolCalls:    append([]model.ToolCall{}, r.Message.ToolCalls...),
+	}
 	out.Message.Role, out.Message.Content = r.Message.Role, r.Message.Content
 	out.Message.Reasoning, out.Message.Vendor = r.Message.Reasoning, r.Message.Vendor
 	for i := range out.ToolCalls {
@@ -222,13 +232,17 @@ func (h Handler) embedRequest(v *invocationRequest) (req *model.EmbedRequest, en
 	switch in.EncodingFormat {
 	case "", "float", "base64":
 	default:
-		return nil, "", fault.Invalid("request.input.encoding_format", "request.input.encoding_format must be float or base64.")
+		return nil, "", fault.Invalid("request.input.encoding_format",
+			"request.input.encoding_format must be float or base64.")
 	}
 	r := v.Request
-	if err := model.CheckGeneration(r.Generation.Temperature, r.Generation.TopP, r.Generation.MaxOutputTokens); err != nil {
+	err = model.CheckGeneration(r.Generation.Temperature, r.Generation.TopP, r.Generation.MaxOutputTokens)
+	if err != nil {
 		return nil, "", err
 	}
-	return &model.EmbedRequest{RequestID: requestID(r.RequestID), ModelRef: r.ModelRef, Texts: in.Texts, Requirements: r.Requirements}, in.EncodingFormat, nil
+	return &model.EmbedRequest{
+		RequestID: requestID(r.RequestID), ModelRef: r.ModelRef, Texts: in.Texts, Requirements: r.Requirements,
+	}, in.EncodingFormat, nil
 }
 
 func (h Handler) invokeEmbed(v *invocationRequest, caller model.Caller) (invocationResponse, error) {
@@ -249,11 +263,13 @@ func (h Handler) invokeEmbed(v *invocationRequest, caller model.Caller) (invocat
 		vectors[i] = vector{Index: i, Vector: EncodeVector(v, encoding)}
 	}
 	return invocationResponse{
-		RequestID: req.RequestID, Status: "ok", Usage: inDollars(r.Usage), LatencyMS: r.LatencyMS, PolicyOutcome: withEmptyLists(r.PolicyOutcome), Route: r.Route,
+		RequestID: req.RequestID, Status: "ok", Usage: inDollars(r.Usage), LatencyMS: r.LatencyMS,
+		PolicyOutcome: withEmptyLists(r.PolicyOutcome), Route: r.Route,
 		Output: map[string]any{"type": "embedding", "embeddings": vectors},
 	}, nil
 }
 
+// ExplainModel responds with how a request would be routed, without calling a model.
 func (h Handler) ExplainModel() error {
 	v, err := h.readInvocation()
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 // isAgent reports whether an entry of modelsAndAgents stands for an agent.
 func isAgent(m model.Info) bool { return m.Backend == agentmodel.Backend && m.Model == "" }
 
-// listPosition orders the list of models. Agents come last, because clients take the first entry as their default.
+// listPosition orders the list of models. Agents come last, because clients take the first entry as
+// their default.
 func listPosition(m model.Info) string {
 	if isAgent(m) {
 		return "~" + m.ID
@@ -33,7 +34,7 @@ func positionOf(infos []model.Info, modelID string) string {
 	return modelID
 }
 
-// modelsAndAgents is models, followed by the agents that the caller may use as models.
+// modelsAndAgents is TenantModels, followed by the agents that the caller may use as models.
 func (h Handler) modelsAndAgents(read storage.Read) ([]model.Info, error) {
 	infos, err := h.TenantModels(read)
 	if err != nil || !h.Auth.Has(tenancy.RunsCreate) {
@@ -43,7 +44,8 @@ func (h Handler) modelsAndAgents(read storage.Read) ([]model.Info, error) {
 	all := slices.Clone(infos)
 	for _, a := range agents {
 		info := model.Info{
-			ID: agentmodel.Prefix + a.ID, Backend: agentmodel.Backend, Capabilities: []string{"chat"}, OwnedBy: a.Organization,
+			ID: agentmodel.Prefix + a.ID, Backend: agentmodel.Backend,
+			Capabilities: []string{"chat"}, OwnedBy: a.Organization,
 		}
 		if a.Organization == "" {
 			info.OwnedBy, info.Created = h.services.Organization, a.CreatedAt.Unix()
@@ -67,7 +69,8 @@ func openAIModelOf(m *model.Info) openAIModel {
 	return openAIModel{ID: m.ID, Object: "model", Created: m.Created, OwnedBy: m.OwnedBy}
 }
 
-// TenantModels returns the models that the tenant may use, according to a state that is as recent as r demands.
+// TenantModels returns the models that the tenant may use, according to a state that is as recent as
+// r demands.
 func (h Handler) TenantModels(r storage.Read) ([]model.Info, error) {
 	var t *tenancy.Tenant
 	err := storage.Find(h.Context(), h.services.Store, r, func(s storage.Snapshot) (err error) {
@@ -110,28 +113,31 @@ func (h Handler) ListModels() error {
 	for _, m := range infos {
 		data = append(data, openAIModelOf(&m))
 	}
-	infos = reply.OrEmpty(slices.DeleteFunc(infos, isAgent)) // models:invoke doesn't take them
-	return h.Reply(http.StatusOK, reply.Of("models", infos), reply.Of("object", "list"), reply.Of("data", data), reply.Cursor(next))
+	infos = reply.OrEmpty(slices.DeleteFunc(infos, isAgent)) // models:invoke doesn't take agents
+	return h.Reply(http.StatusOK,
+		reply.Of("models", infos), reply.Of("object", "list"), reply.Of("data", data), reply.Cursor(next))
 }
 
+// GetModel responds with the model or the agent that the path names.
 func (h Handler) GetModel() error {
 	read, err := h.ReadOptions()
 	if err != nil {
 		return err
 	}
 	m, err := h.namedModel(read)
-	if fault.Is(err, fault.NotFound) && read.Consistency == storage.Default { // another node may have just allowed it
+	if fault.Is(err, fault.NotFound) && read.Consistency == storage.Default {
+		// Another node may have just allowed the model.
 		read.Consistency = storage.Linearizable
 		m, err = h.namedModel(read)
 	}
 	if err != nil {
 		return err
 	}
-	members := []reply.Field{reply.Of("model", m), reply.Inline(openAIModelOf(m))}
+	fields := []reply.Field{reply.Of("model", m), reply.Inline(openAIModelOf(m))}
 	if h.FromAnthropicClient() {
-		members = append(members, reply.Inline(anthropicModelOf(m)))
+		fields = append(fields, reply.Inline(anthropicModelOf(m)))
 	}
-	return h.Reply(http.StatusOK, members...)
+	return h.Reply(http.StatusOK, fields...)
 }
 
 // namedModel returns the model named in the path.

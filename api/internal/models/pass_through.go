@@ -9,7 +9,7 @@ import (
 // minPassThrough is the total size of long strings below which encoding them costs less than a memo.
 const minPassThrough = 4 << 10
 
-// passThrough lets the long strings of the body reach the backend as they came. They are found by
+// passThrough lets the long strings of the body reach the backend as they came. The strings are found by
 // their content, so a text that policy has changed is encoded anew. The memo ends with req.
 func (h Handler) passThrough(req *model.ChatRequest) {
 	if h.Scanned == nil {

@@ -44,7 +44,7 @@ func (h Handler) rulesetPlanner() *request.PutPlanner[sentRuleset, policy.Stored
 			if err = rulesets.Check(h.Context(), h.Auth.TenantID, &r.Ruleset); err == nil {
 				before, err = request.StoredOrNil(h.Call, r.ID, rulesets.Get)
 			}
-			if before != nil && before.CreatedAt.IsZero() { // built in; the tenant's own would take its place
+			if before != nil && before.CreatedAt.IsZero() { // built in; the tenant's own ruleset would take its place
 				before = nil
 			}
 			return before, &policy.Stored{Ruleset: r.Ruleset}, err
@@ -52,6 +52,7 @@ func (h Handler) rulesetPlanner() *request.PutPlanner[sentRuleset, policy.Stored
 	}
 }
 
+// CheckPolicy responds with what a ruleset decides about a text.
 func (h Handler) CheckPolicy() error {
 	var body struct {
 		Check *struct {

@@ -19,7 +19,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// withPrices returns a copy of models with their prices, in which those without one are marked.
+// withPrices returns a copy of models with their prices. Models without a price are marked.
 func (h Handler) withPrices(models []model.Info) []model.Info {
 	models = slices.Clone(models)
 	for i := range models {
@@ -30,7 +30,7 @@ func (h Handler) withPrices(models []model.Info) []model.Info {
 	return models
 }
 
-// unpricedWarning returns a warning that names the marked models, if there are any.
+// unpricedWarning returns a warning that names the models that withPrices has marked, if there are any.
 func (h Handler) unpricedWarning(kind string, models []model.Info) []string {
 	const maxNamed = 20
 	var names []string
@@ -58,6 +58,8 @@ func (h Handler) unpricedWarning(kind string, models []model.Info) []string {
 		strings.Join(names, ", "), basis, money.USD(price.InputNUSD), money.USD(price.OutputNUSD))}
 }
 
+// GetPrices responds with the price list. A customer gets only the prices of the models that it may
+// use.
 func (h Handler) GetPrices() error {
 	read, err := h.ReadOptions()
 	if err != nil {
@@ -98,12 +100,13 @@ func (h Handler) checkOwnPrices(sent json.RawMessage, request *meter.PriceReques
 	}
 	_ = strictjson.Decode(sent, &list) // the whole list has been decoded
 
+	tolerateNone := func(string, []byte) bool { return false }
 	for _, name := range slices.Sorted(maps.Keys(request.Models)) {
 		entry := request.Models[name]
 		if entry.Rates == (meter.Rates{}) || entry.Provider != "" {
 			continue
 		}
-		if err := h.CheckKnownFields("prices.models."+name, list.Models[name], &entry, func(string, []byte) bool { return false }); err != nil {
+		if err := h.CheckKnownFields("prices.models."+name, list.Models[name], &entry, tolerateNone); err != nil {
 			return err
 		}
 	}

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// probeLife is how long the results of a probe are reused without a new one.
+	// probeLife is how long the results of a probe are reused without a new probe.
 	probeLife = 5 * time.Second
 	// probePatience is how long a request waits for a new probe, if it has results to fall back on.
 	probePatience = time.Second
-	// probeFallback is how long results can stand in for those of a probe that is still running.
+	// probeFallback is how long results can stand in for the results of a probe that is still running.
 	probeFallback = 30 * time.Second
 )
 
@@ -26,7 +26,7 @@ type recentProbes struct {
 }
 
 // get returns the result for each backend, which the caller must not modify. probe must limit its own
-// duration, because it outlives a request that doesn't wait for it.
+// duration, because a probe outlives a request that doesn't wait for its results.
 func (p *recentProbes) get(ctx context.Context, probe func(context.Context) map[string]error) map[string]error {
 	p.mu.Lock()
 	results, age, slow := p.results, time.Since(p.at), p.slow

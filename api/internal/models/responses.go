@@ -34,30 +34,34 @@ type Responses interface {
 type ResponseCall struct {
 	Auth *tenancy.Auth
 	Info AnswerInfo
-	// Hold reserves memory until the request has been answered, or returns fault.RateLimited.
+	// Hold reserves memory until the response has been sent, or returns fault.RateLimited.
 	Hold func(bytes int64) error
 }
 
 // ResponseExchange is an Exchange whose response may be stored.
 type ResponseExchange interface {
 	Exchange
-	// PolicyContext returns the caller's, joined with those of the responses that the request continues.
+	// PolicyContext returns the caller's policy context, joined with the contexts of the responses
+	// that the request continues.
 	PolicyContext() tenancy.PolicyContext
 	// Stores reports whether the response is to be stored.
 	Stores() bool
 	// PreviousID returns the id of the response that the request continues, or "".
 	PreviousID() string
-	// Save stores the response. If it fails, the response says so, and can still be sent.
+	// Save stores the response. If saving fails, the response says so, and can still be sent.
 	Save(ctx context.Context, caller model.Caller, r *model.ChatResult) error
 }
 
+// CreateResponse serves a chat request in OpenAI's Responses format, and stores the response if the
+// request asks for storage.
 func (h Handler) CreateResponse() error {
 	body, err := h.ScanBody()
 	if err != nil {
 		return err
 	}
 	info := h.answerInfo("resp_")
-	x, err := h.services.Responses.Decode(h.Context(), body, ResponseCall{Auth: h.Auth, Info: info, Hold: h.HoldStored()})
+	call := ResponseCall{Auth: h.Auth, Info: info, Hold: h.HoldStored()}
+	x, err := h.services.Responses.Decode(h.Context(), body, call)
 	if err != nil {
 		return err
 	}
@@ -77,8 +81,8 @@ func (h Handler) CreateResponse() error {
 	})
 }
 
-// storingCaller returns the caller under whose ruleset and retention a response is stored. Those of
-// an agent that answers win over the tenant's, as they do for its run.
+// storingCaller returns the caller under whose ruleset and retention a response is stored. If an
+// agent answers, its ruleset and retention win over the tenant's, as they do for the agent's run.
 func (h Handler) storingCaller(modelRef string) (model.Caller, error) {
 	caller, err := h.ModelCaller()
 	if err != nil {
@@ -91,7 +95,7 @@ func (h Handler) storingCaller(modelRef string) (model.Caller, error) {
 	caller.AgentID = agentID
 	own, _, err := h.services.Catalog.GetAgent(h.Context(), storage.Read{}, h.Auth.TenantID, agentID)
 	switch {
-	case fault.Is(err, fault.NotFound): // a partner's, or none
+	case fault.Is(err, fault.NotFound): // a partner's agent, or no agent
 		own = nil
 	case err != nil:
 		return caller, err
@@ -120,6 +124,7 @@ func (h Handler) saveResponse(x ResponseExchange, caller model.Caller, r *model.
 	}
 }
 
+// GetResponse responds with the stored response that the path names.
 func (h Handler) GetResponse() error {
 	responseID, read, err := h.ReadOne("response_id")
 	if err != nil {
@@ -133,11 +138,13 @@ func (h Handler) GetResponse() error {
 	return h.Result(index, err, http.StatusOK, reply.Inline(json.RawMessage(body)))
 }
 
+// DeleteResponse deletes the stored response that the path names.
 func (h Handler) DeleteResponse() error {
 	responseID, err := h.PathID("response_id")
 	if err != nil {
 		return err
 	}
 	index, err := h.services.Responses.Delete(h.Context(), h.Actor(), responseID)
-	return h.Result(index, err, http.StatusOK, reply.Of("id", responseID), reply.Of("object", "response"), reply.Of("deleted", true))
+	return h.Result(index, err, http.StatusOK,
+		reply.Of("id", responseID), reply.Of("object", "response"), reply.Of("deleted", true))
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// tiers returns all tiers. Where an operator has decided nothing, it lists the models by which the connected backends serve the tier.
+// tiers returns all tiers. Where an operator has decided nothing, a tier lists the models by which
+// the connected backends serve the tier.
 func (h Handler) tiers(read storage.Read) ([]backend.Tier, error) {
 	all, index, err := h.services.Backends.Tiers(h.Context(), read)
 	if err != nil {
@@ -31,6 +32,7 @@ func (h Handler) tiers(read storage.Read) ([]backend.Tier, error) {
 	return all, nil
 }
 
+// ListTiers responds with one page of the tiers and their models.
 func (h Handler) ListTiers() error {
 	read, _, limit, err := h.Page()
 	if err != nil {
@@ -49,6 +51,7 @@ func (h Handler) ListTiers() error {
 	return h.Reply(http.StatusOK, reply.List("tiers", page), reply.Cursor(next))
 }
 
+// PutTier sets the models and the canary of a tier.
 func (h Handler) PutTier() error {
 	name, err := h.PathID("tier")
 	if err != nil {
@@ -66,12 +69,15 @@ func (h Handler) PutTier() error {
 	if body.Tier == nil || body.Tier.Models == nil {
 		return fault.Invalid("tier.models", "The body must have the form {\"tier\": {\"models\": […]}}.")
 	}
-	if h.Index, err = h.services.Backends.SetTier(h.Context(), h.Actor(), name, body.Tier.Models, body.Tier.Canary); err != nil {
+	h.Index, err = h.services.Backends.SetTier(h.Context(), h.Actor(), name, body.Tier.Models, body.Tier.Canary)
+	if err != nil {
 		return err
 	}
-	return h.Reply(http.StatusOK, reply.Of("tier", backend.Tier{Tier: name, Set: true, Models: body.Tier.Models, Canary: body.Tier.Canary}))
+	tier := backend.Tier{Tier: name, Set: true, Models: body.Tier.Models, Canary: body.Tier.Canary}
+	return h.Reply(http.StatusOK, reply.Of("tier", tier))
 }
 
+// DeleteTier removes what an operator has set for a tier.
 func (h Handler) DeleteTier() error {
 	return h.DeleteOne("tier", func(ctx context.Context, by tenancy.Actor, tier string) (uint64, error) {
 		return h.services.Backends.SetTier(ctx, by, tier, nil, nil)

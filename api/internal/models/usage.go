@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
+// GetUsage responds with a tenant's usage, budgets and sales, as JSON or CSV.
 func (h Handler) GetUsage() error {
 	read, err := h.ReadOptions()
 	if err != nil {
@@ -87,12 +88,14 @@ func (h Handler) GetUsage() error {
 
 	firstDay, lastDay := quota.CoveredDays(window, from, to)
 	return h.Reply(http.StatusOK, reply.Of("usage", map[string]any{
-		"from": from, "to": to, "window": window, "group_by": groupBy, "rows": reply.OrEmpty(rows), "budgets": reply.OrEmpty(budgets),
+		"from": from, "to": to, "window": window, "group_by": groupBy,
+		"rows": reply.OrEmpty(rows), "budgets": reply.OrEmpty(budgets),
 		"sales": sales, "first_day": firstDay, "last_day": lastDay,
 	}))
 }
 
-// reportedTenant returns the tenant that the query names, which needs the scope platform:read, or else the caller's.
+// reportedTenant returns the tenant that the query names, which needs the scope platform:read, or
+// else the caller's tenant.
 func (h Handler) reportedTenant() (*tenancy.Tenant, error) {
 	tenantID := cmp.Or(h.Query.Get("tenant_id"), h.Auth.TenantID)
 	if tenantID != h.Auth.TenantID {

@@ -16,7 +16,8 @@ import (
 // replyUsageCSV responds with the rows of a usage report as CSV (RFC 4180).
 func (h Handler) replyUsageCSV(groupBy []string, rows []quota.UsageRow, sales []quota.Sale) error {
 	records := [][]string{
-		append(slices.Clone(groupBy), "requests", "input_tokens", "output_tokens", "total_tokens", "cost_usd", "estimated"),
+		append(slices.Clone(groupBy),
+			"requests", "input_tokens", "output_tokens", "total_tokens", "cost_usd", "estimated"),
 	}
 	for _, row := range rows {
 		var record []string
@@ -50,7 +51,8 @@ func (h Handler) withSales(records [][]string, groupBy []string, sales []quota.S
 	sold := make([]quota.UsageRow, len(sales))
 	for i, s := range sales {
 		sold[i] = quota.UsageRow{Requests: s.Runs, CostNUSD: s.ChargedNUSD, Group: map[string]string{
-			"window": s.Window, "agent": s.AgentID, byOrganization: s.Organization, byExecutor: h.services.Organization,
+			"window": s.Window, "agent": s.AgentID,
+			byOrganization: s.Organization, byExecutor: h.services.Organization,
 		}}
 	}
 	for _, row := range regroup(sold, groupBy) {

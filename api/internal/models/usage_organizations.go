@@ -27,8 +27,11 @@ func withExecutor(groupBy []string) []string {
 }
 
 // usageRows is quota.UsageRows with the groups by organisation.
-func (h Handler) usageRows(r storage.Reader, tenantID string, from, to time.Time, window string, groupBy []string) ([]quota.UsageRow, error) {
-	stored := slices.DeleteFunc(slices.Clone(groupBy), func(g string) bool { return g == byOrganization || g == byExecutor })
+func (h Handler) usageRows(
+	r storage.Reader, tenantID string, from, to time.Time, window string, groupBy []string,
+) ([]quota.UsageRow, error) {
+	isDerived := func(g string) bool { return g == byOrganization || g == byExecutor }
+	stored := slices.DeleteFunc(slices.Clone(groupBy), isDerived)
 	if len(stored) == len(groupBy) {
 		return quota.UsageRows(r, tenantID, from, to, window, groupBy)
 	}
@@ -50,14 +53,15 @@ func (h Handler) usageRows(r storage.Reader, tenantID string, from, to time.Time
 		if partner := registry.OrganizationOf(row.Group["principal"], partners); partner != "" {
 			row.Group[byOrganization] = partner
 		}
-		if seller, ok := strings.CutPrefix(row.Group["model"], "peer/"); ok && row.Group["operation"] == quota.BoughtRun {
+		seller, ok := strings.CutPrefix(row.Group["model"], "peer/")
+		if ok && row.Group["operation"] == quota.BoughtRun {
 			row.Group[byExecutor] = seller
 		}
 	}
 	return regroup(rows, groupBy), nil
 }
 
-// regroup sums up the rows that agree in the given groups, and sorts them by those.
+// regroup sums up the rows that agree in the given groups, and sorts the sums by the same groups.
 func regroup(rows []quota.UsageRow, groupBy []string) []quota.UsageRow {
 	sums := make(map[string]quota.UsageRow)
 	for _, row := range rows {

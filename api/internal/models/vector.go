@@ -6,7 +6,8 @@ import (
 	"math"
 )
 
-// EncodeVector returns v as floats, or as base64 of little-endian float32, whichever OpenAI's clients request.
+// EncodeVector returns v as floats, or as base64 of little-endian float32, whichever OpenAI's clients
+// request.
 func EncodeVector(v []float32, format string) any {
 	if format != "base64" {
 		return v

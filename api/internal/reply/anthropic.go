@@ -6,7 +6,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// AnthropicError is an error in the form that Anthropic's libraries read. It also has the members of
+// AnthropicError is an error in the form that Anthropic's libraries read. It also has the fields of
 // the API's own form.
 type AnthropicError struct {
 	Type          string  `json:"type"`

@@ -12,11 +12,24 @@ import (
 )
 
 var statuses = map[fault.Code]int{
-	fault.InvalidRequest: 400, fault.Unauthorized: 401, fault.Forbidden: 403, fault.PolicyBlocked: 403, fault.NotFound: 404,
-	fault.MethodNotAllowed: 405, fault.Conflict: 409, fault.UnsupportedCapability: 409, fault.PayloadTooLarge: 413,
-	fault.UnsupportedMediaType: 415, fault.RateLimited: 429, fault.QuotaExceeded: 429, fault.Internal: 500,
-	fault.Unavailable: 503, fault.Timeout: 504, fault.LoopDetected: 508, fault.StepLimit: 422,
+	fault.InvalidRequest:        400,
 	fault.ContextLengthExceeded: 400,
+	fault.Unauthorized:          401,
+	fault.Forbidden:             403,
+	fault.PolicyBlocked:         403,
+	fault.NotFound:              404,
+	fault.MethodNotAllowed:      405,
+	fault.Conflict:              409,
+	fault.UnsupportedCapability: 409,
+	fault.PayloadTooLarge:       413,
+	fault.UnsupportedMediaType:  415,
+	fault.StepLimit:             422,
+	fault.RateLimited:           429,
+	fault.QuotaExceeded:         429,
+	fault.Internal:              500,
+	fault.Unavailable:           503,
+	fault.Timeout:               504,
+	fault.LoopDetected:          508,
 }
 
 // Status returns the HTTP status of an error code.
@@ -28,7 +41,8 @@ func Status(c fault.Code) int {
 }
 
 // internalMessage is all that a client learns about an unexpected error.
-const internalMessage = "Internal error; retry the request. If the error persists, give the correlation id to the operator."
+const internalMessage = "Internal error; retry the request. " +
+	"If the error persists, give the correlation id to the operator."
 
 // ErrorBody is the error object defined by the API documents.
 type ErrorBody struct {
@@ -40,13 +54,14 @@ type ErrorBody struct {
 	*OpenAIErrorFields
 }
 
-// OpenAIErrorFields contains the fields that OpenAI's clients read from an error in addition to its code and message.
+// OpenAIErrorFields contains the fields that OpenAI's clients read from an error in addition to its
+// code and message.
 type OpenAIErrorFields struct {
 	Type  string `json:"type"`
 	Param any    `json:"param"` // null when no field is at fault
 }
 
-// ProblemDetails is the same error in the format of RFC 9457.
+// ProblemDetails is an ErrorBody in the format of RFC 9457.
 type ProblemDetails struct {
 	Type          string         `json:"type"`
 	Title         string         `json:"title"`
@@ -59,7 +74,8 @@ type ProblemDetails struct {
 	CorrelationID string         `json:"correlation_id"`
 }
 
-// ErrorOf returns err as it is sent to clients; an internal error doesn't reveal its cause.
+// ErrorOf returns err as it is sent to clients, and as a fault. An internal error doesn't reveal its
+// cause. If dialect is set, the body also has the fields for OpenAI's clients.
 func ErrorOf(err error, dialect bool) (ErrorBody, *fault.Error) {
 	f := fault.Of(err)
 	b := ErrorBody{Code: f.Code, Message: f.Message, Retryable: f.Retryable(), Details: f.Details}
@@ -82,7 +98,7 @@ func ErrorOf(err error, dialect bool) (ErrorBody, *fault.Error) {
 }
 
 // overflowValue rewrites the refusal of an input that is too long so that OpenAI's clients recognise
-// it, by its code or by its words, and compact their history instead of retrying.
+// the refusal, by its code or by its words, and compact their history instead of retrying.
 func overflowValue(b ErrorBody) ErrorBody {
 	b.Message = "The prompt is too long (context length exceeded). " + b.Message
 	b.Details = maps.Clone(b.Details)
@@ -123,6 +139,7 @@ type Failure struct {
 	Param any    `json:"param"`
 }
 
+// FailureOf returns err as it is sent to the clients of a model API.
 func FailureOf(err error) Failure {
 	b, _ := ErrorOf(err, true)
 	return Failure{b.Code, b.Message, b.Retryable, b.Details, b.Type, b.Param}

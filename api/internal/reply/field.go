@@ -2,8 +2,8 @@ package reply
 
 import "net/http"
 
-// Field is one field of a response. A value without a name is an object whose fields are all sent.
-// A response omits the zero value.
+// Field is one field of a response. A value without a name is an object whose fields are all sent. A
+// response omits the zero Field.
 type Field struct {
 	Name  string
 	Value any
@@ -15,7 +15,7 @@ func Of(name string, value any) Field { return Field{Name: name, Value: value} }
 // Inline returns all fields of an object as fields of the response.
 func Inline(object any) Field { return Field{Value: object} }
 
-// Cursor returns a list's next_cursor member, which is null on the last page.
+// Cursor returns a list's next_cursor field, which is null on the last page.
 func Cursor(next string) Field {
 	if next == "" {
 		return Field{"next_cursor", nil}
@@ -23,9 +23,10 @@ func Cursor(next string) Field {
 	return Field{"next_cursor", next}
 }
 
-// List returns the member that holds a list. nil becomes an empty list.
+// List returns the field that holds a list. nil becomes an empty list.
 func List[T any](name string, items []T) Field { return Field{name, OrEmpty(items)} }
 
+// OrEmpty returns items, or an empty slice for nil, so that a list is never encoded as null.
 func OrEmpty[T any](items []T) []T {
 	if items == nil {
 		return []T{}

@@ -6,7 +6,7 @@ import (
 	"github.com/nexixai/agentos/internal/mask"
 )
 
-// MaskedURL masks the whole query of a URL, and whatever else in it looks like a key.
+// MaskedURL masks the whole query of a URL, and whatever else in the URL looks like a key.
 func MaskedURL(address string) string {
 	base, _, hasQuery := strings.Cut(address, "?")
 	if hasQuery {

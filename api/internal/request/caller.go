@@ -14,7 +14,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Actor returns who requests a change and, for a POST with an idempotency key, the key and the operation that it applies to.
+// Actor returns who requests a change and, for a POST with an idempotency key, the key and the
+// operation to which the key applies.
 func (c *Call) Actor() tenancy.Actor {
 	a := tenancy.Actor{Auth: c.Auth, CorrelationID: c.CorrelationID, Editions: cmp.Or(c.ReadEdition, c.ETags)}
 	if c.IdempotencyKey != "" && c.Request.Method == http.MethodPost {
@@ -33,7 +34,7 @@ func (c *Call) SourceIP() string {
 }
 
 // streamOwner returns the tenant against whose share of the node's streams a call counts. For a local
-// sale that is the buyer, so that one customer can't use up the share that all others need.
+// sale, the owner is the buyer, so that one customer can't use up the share that all others need.
 func (c *Call) streamOwner() string {
 	if c.Peer != nil && c.Peer.Local != nil {
 		return c.Peer.TenantID
@@ -41,19 +42,21 @@ func (c *Call) streamOwner() string {
 	return c.Auth.TenantID
 }
 
+// ErrScope returns the error for a credential that lacks a scope.
 func ErrScope(scope tenancy.Scope) error {
 	return fault.New(fault.Forbidden, "The credential lacks the required scope %s.", scope).With("scope", string(scope))
 }
 
-// CallingPeer is a calling node of another organisation, authenticated by the certificate of its connection.
+// CallingPeer is a calling node of another organisation, authenticated by the certificate of its
+// connection.
 type CallingPeer struct {
 	ID      trust.ID
 	Peering registry.Peering
-	// TenantID is the tenant at the peer for which it calls; "" if that isn't known.
+	// TenantID is the tenant at the peer for which the node calls, or "" if the tenant isn't known.
 	TenantID string
-	// Claims are those of the forward token; nil if the route needs no token.
+	// Claims are the claims of the forward token, or nil if the route needs no token.
 	Claims *trust.ForwardClaims
-	// Scopes are those of the forward token.
+	// Scopes are the scopes of the forward token.
 	Scopes []tenancy.Scope
 	// Local is set instead of a certificate and a token if the caller is a tenant of this cluster.
 	Local *local.Caller

@@ -24,8 +24,8 @@ type Checks interface {
 	AsCaller() http.RoundTripper
 }
 
-// RecheckIfCurrent is again for a call that has nothing to deliver until the cluster has done something. It
-// also fails while this node is behind.
+// RecheckIfCurrent is like Checks.Recheck, for a call that has nothing to deliver until the cluster
+// has done something. The check also fails while this node is behind.
 func (c *Call) RecheckIfCurrent() (func(context.Context) error, error) {
 	allowed, err := c.Checks.Recheck()
 	behind := c.node.Behind

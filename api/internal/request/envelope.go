@@ -8,7 +8,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// envelopeFields holds the members that any body may contain in addition to its own, as raw JSON.
+// envelopeFields holds the fields that any body may contain in addition to its own, as raw JSON.
 type envelopeFields struct{ auth, correlationID, traceparent, tenantID []byte }
 
 func (e *envelopeFields) take(name, raw []byte) {
@@ -24,7 +24,8 @@ func (e *envelopeFields) take(name, raw []byte) {
 	}
 }
 
-// textOf returns the string that raw contains, or "" for anything else: a malformed member is ignored, as it is only a hint.
+// textOf returns the string that raw contains, or "" for anything else: a malformed field is ignored,
+// because the field is only a hint.
 func textOf(raw []byte) (s string) {
 	if len(raw) == 0 || json.Unmarshal(raw, &s) != nil {
 		return ""
@@ -32,7 +33,8 @@ func textOf(raw []byte) (s string) {
 	return s
 }
 
-// ClaimedAuth is what a body says about its sender. It never grants any rights; it may only match the verified credential.
+// ClaimedAuth is what a body says about its sender. It never grants any rights; it may only match the
+// verified credential.
 type ClaimedAuth struct {
 	TenantID  *string `json:"tenant_id"`
 	Principal *struct {
@@ -41,7 +43,7 @@ type ClaimedAuth struct {
 	Scopes []tenancy.Scope `json:"scopes"`
 }
 
-// applyEnvelope handles the members that any body may contain.
+// applyEnvelope handles the fields that any body may contain.
 func (c *Call) applyEnvelope(e *envelopeFields) error {
 	if id := textOf(e.correlationID); !c.CorrelationChosen && WellFormed(id) {
 		c.CorrelationID = id
@@ -50,7 +52,7 @@ func (c *Call) applyEnvelope(e *envelopeFields) error {
 		c.ContinueTrace(trace)
 	}
 
-	// A response that is sent back names the caller's tenant, also if its object belongs to another.
+	// A response that is sent back names the caller's tenant, also if its object belongs to another tenant.
 	tenantID := textOf(e.tenantID)
 	isResponse := e.correlationID != nil && c.Auth != nil && tenantID == c.Auth.TenantID
 	if err := c.CheckOwnTenant("tenant_id", tenantID); err != nil && !isResponse {
@@ -69,16 +71,18 @@ func (c *Call) applyEnvelope(e *envelopeFields) error {
 	return c.CheckKnownFields("auth", e.auth, new(tenancy.Auth), Ignorable("auth"))
 }
 
-// CheckClaimedAuth rejects a body whose auth member differs from the verified credential.
+// CheckClaimedAuth rejects a body whose auth field differs from the verified credential.
 func (c *Call) CheckClaimedAuth(a *ClaimedAuth) error {
 	if a == nil || c.Auth == nil {
 		return nil
 	}
 	if a.TenantID != nil && *a.TenantID != c.Auth.TenantID {
-		return fault.New(fault.Forbidden, "auth.tenant_id must match the credential's tenant.").With("field", "auth.tenant_id")
+		return fault.New(fault.Forbidden, "auth.tenant_id must match the credential's tenant.").
+			With("field", "auth.tenant_id")
 	}
 	if a.Principal != nil && a.Principal.ID != nil && *a.Principal.ID != c.Auth.Principal.ID {
-		return fault.New(fault.Forbidden, "auth.principal must match the credential's principal.").With("field", "auth.principal.principal_id")
+		return fault.New(fault.Forbidden, "auth.principal must match the credential's principal.").
+			With("field", "auth.principal.principal_id")
 	}
 	for _, s := range a.Scopes {
 		if !c.Auth.Has(s) {
@@ -89,8 +93,8 @@ func (c *Call) CheckClaimedAuth(a *ClaimedAuth) error {
 	return nil
 }
 
-// CheckOwnTenant rejects another tenant's id in an object's read-only field. An object below a tenant named in the path belongs to
-// that tenant, any other to the credential's.
+// CheckOwnTenant rejects another tenant's id in an object's read-only field. An object below a tenant
+// named in the path belongs to that tenant, and any other object belongs to the credential's tenant.
 func (c *Call) CheckOwnTenant(field, tenantID string) error {
 	if c.Auth == nil { // a peer node that acts for itself
 		return nil
@@ -101,7 +105,8 @@ func (c *Call) CheckOwnTenant(field, tenantID string) error {
 	}
 	if tenantID != "" && tenantID != own {
 		return fault.New(fault.Forbidden,
-			"%s names the wrong tenant; omit the field, or set it to the tenant that owns the object.", field).With("field", field)
+			"%s names the wrong tenant; omit the field, or set it to the tenant that owns the object.", field).
+			With("field", field)
 	}
 	return nil
 }

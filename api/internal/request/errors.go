@@ -12,8 +12,8 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// boundRetry is the Retry-ListAfter, in seconds, for a quota that no time window resets: by then somebody may have raised it, and
-// clients that retry automatically do no harm.
+// boundRetry is the Retry-After, in seconds, for a quota that no time window resets: by then somebody
+// may have raised the quota, and clients that retry automatically do no harm.
 const boundRetry = "3600"
 
 // WriteError responds with err and returns the status.
@@ -38,7 +38,7 @@ func (c *Call) WriteError(err error) int {
 	if b.Code == fault.QuotaExceeded && b.Details["run_error"] != nil { // or SDKs wait for Retry-After
 		h.Set("X-Should-Retry", "false")
 		if b.OpenAIErrorFields != nil {
-			b.Type = "insufficient_quota" // by which frameworks tell it from a rate limit
+			b.Type = "insufficient_quota" // by which frameworks tell a quota from a rate limit
 		}
 	}
 	if f.ResponseTooLarge() { // SDKs repeat every 503, and each attempt is paid
@@ -79,7 +79,8 @@ func (c *Call) WriteError(err error) int {
 func acceptsProblem(accept []string) bool {
 	for _, line := range accept {
 		for _, part := range strings.Split(line, ",") {
-			if kind, _, _ := strings.Cut(part, ";"); strings.EqualFold(strings.TrimSpace(kind), "application/problem+json") {
+			kind, _, _ := strings.Cut(part, ";")
+			if strings.EqualFold(strings.TrimSpace(kind), "application/problem+json") {
 				return true
 			}
 		}
@@ -91,15 +92,17 @@ func acceptsProblem(accept []string) bool {
 const AnthropicRequestID = "Request-Id"
 
 // FromAnthropicClient reports whether the caller expects Anthropic's forms: on all paths of Messages,
-// also unknown ones, and where its libraries share a path with OpenAI's.
+// also unknown paths, and where Anthropic's libraries share a path with OpenAI's.
 func (c *Call) FromAnthropicClient() bool {
 	path := strings.TrimPrefix(c.Request.URL.Path, StackBPrefix)
 	under := func(prefix string) bool { return path == prefix || strings.HasPrefix(path, prefix+"/") }
-	return under("/v1/messages") || under("/v1/models") && c.Request.Header.Get("Anthropic-Version") != ""
+	onSharedPath := under("/v1/models") && c.Request.Header.Get("Anthropic-Version") != ""
+	return under("/v1/messages") || onSharedPath
 }
 
 // anthropicError returns the body of an error response for Anthropic's libraries, and sets their
-// headers. Without X-Should-Retry they repeat every 409 and 429, and wait as long as Retry-After says.
+// headers. Without X-Should-Retry, the libraries repeat every 409 and 429, and wait as long as
+// Retry-After says.
 func (c *Call) anthropicError(err error, tenantID string) reply.AnthropicError {
 	body := reply.FailureOf(err).ForAnthropic(c.CorrelationID)
 	body.RequestID, body.TenantID = c.RequestID, tenantID
@@ -111,7 +114,7 @@ func (c *Call) anthropicError(err error, tenantID string) reply.AnthropicError {
 	return body
 }
 
-// Within prefixes the field that an error names with the member of the body that contains the field.
+// Within prefixes the field that an error names with name, which is the enclosing field of the body.
 func Within(name string, err error) error {
 	if err == nil {
 		return nil
@@ -133,7 +136,7 @@ func Within(name string, err error) error {
 const longestRetryWait = time.Minute
 
 // responsesStatus adapts an error of POST /v1/responses to its clients, and returns the status.
-// They decide by the status whether to repeat a call: Codex repeats 403, and all repeat 409 and 5xx.
+// The clients decide by the status whether to repeat a call: Codex repeats 403, and all repeat 409 and 5xx.
 func (c *Call) responsesStatus(b *reply.ErrorBody, f *fault.Error, status int) int {
 	if c.Route.Template != ResponsesPath {
 		return status
@@ -141,9 +144,13 @@ func (c *Call) responsesStatus(b *reply.ErrorBody, f *fault.Error, status int) i
 	if b.Details["reason"] == fault.ContextLengthExceeded {
 		b.Code = fault.ContextLengthExceeded
 	}
-	waitsLong := f.RetryAfter > longestRetryWait || b.Code == fault.QuotaExceeded && f.RetryAfter == 0
+
+	quotaNeverResets := b.Code == fault.QuotaExceeded && f.RetryAfter == 0
+	waitsLong := f.RetryAfter > longestRetryWait || quotaNeverResets
 	c.Writer.Header().Set("X-Should-Retry", strconv.FormatBool(b.Retryable && !waitsLong))
-	if b.Retryable || b.Code != fault.PolicyBlocked && status != http.StatusConflict && status < 500 {
+
+	clientsRepeat := b.Code == fault.PolicyBlocked || status == http.StatusConflict || status >= 500
+	if b.Retryable || !clientsRepeat {
 		return status
 	}
 	b.Type = reply.OpenAIType(fault.InvalidRequest)

@@ -14,12 +14,13 @@ import (
 // retryHint tells clients how long to wait before reconnecting, in milliseconds.
 const retryHint = "retry: 1000\n\n"
 
-// takeOverAfter is how long a stream may be idle before it takes over its connection, which reduces its cost to one small
-// goroutine. Most runs are busy and end before that, and their connection then serves the next request.
+// takeOverAfter is how long a stream may be idle before it takes over its connection, which reduces
+// its cost to one small goroutine. Most runs are busy and end before that time, and their connection
+// then serves the next request.
 const takeOverAfter = 100 * time.Millisecond
 
-// StreamEvents responds with the events that cursor yields, and closes cursor. If the journal is already complete, it is sent as an
-// ordinary response.
+// StreamEvents responds with the events that cursor yields, and closes cursor. If the journal is
+// already complete, the journal is sent as an ordinary response.
 func (c *Call) StreamEvents(cursor *event.Cursor) error {
 	first, err := cursor.Poll(c.Context())
 	if err != nil {
@@ -31,7 +32,7 @@ func (c *Call) StreamEvents(cursor *event.Cursor) error {
 	if first.Final {
 		cursor.Close()
 		c.Writer.WriteHeader(http.StatusOK)
-		out := c.NewStreamWriter() // chunked like every stream: the last chunk marks it as complete
+		out := c.NewStreamWriter() // chunked like every stream: the last chunk marks the stream as complete
 		if out.WriteFrames(begin) == nil {
 			out.Finish()
 		}
@@ -61,7 +62,8 @@ func (c *Call) StreamEvents(cursor *event.Cursor) error {
 	stay := context.AfterFunc(c.Context(), place.Cancel)
 	moved := false
 	defer func() {
-		if stay(); !moved {
+		stay()
+		if !moved {
 			place.End()
 		}
 	}()
@@ -78,18 +80,20 @@ func (c *Call) StreamEvents(cursor *event.Cursor) error {
 	return nil
 }
 
-// takeOver hijacks the connection and continues the stream on it in a new goroutine. It reports whether that worked.
+// takeOver hijacks the connection and continues the stream on that connection in a new goroutine. It
+// reports whether the takeover worked.
 func (c *Call) takeOver(hj http.Hijacker, st *eventStream, place *streamSlot) bool {
 	conn, pipe, err := hj.Hijack()
 	if err != nil {
 		return false
 	}
 	c.Hijacked = true
-	if kept, ok := conn.(*returnedConn); ok { // its second quiet stream
+	if kept, ok := conn.(*returnedConn); ok { // the connection's second quiet stream
 		conn = kept.Conn
 	}
 	sink := &connSink{conn: conn}
-	if home, ok := c.Context().Value(http.ServerContextKey).(*http.Server); ok && !c.Request.Close && pipe.Reader.Buffered() == 0 {
+	home, ok := c.Context().Value(http.ServerContextKey).(*http.Server)
+	if ok && !c.Request.Close && pipe.Reader.Buffered() == 0 {
 		sink.home = home
 	}
 	st.patience = 0
@@ -127,7 +131,8 @@ type eventStream struct {
 	behind  func() error
 	streams *StreamRegistry
 	cursor  *event.Cursor
-	// allowed checks the reader's rights again: a key may have been revoked, a tenant disabled, a peering suspended.
+	// allowed checks the reader's rights again: a key may have been revoked, a tenant disabled, a
+	// peering suspended.
 	allowed func(context.Context) error
 	first   []byte // what the stream begins with
 	// patience, if set, is how long a stream may be idle before it takes over its connection.
@@ -135,8 +140,9 @@ type eventStream struct {
 	checked  time.Time // when the reader's rights were last checked
 }
 
-// run writes what the cursor yields until the run has ended or an error occurs; then it has closed the cursor and out. If the
-// stream was idle for longer than its patience, quiet is true, both are still open, and the stream continues elsewhere.
+// run writes what the cursor yields until the run has ended or an error occurs, and then closes the
+// cursor and out. If the stream was idle for longer than its patience, quiet is true, the cursor and
+// out are still open, and the stream continues elsewhere.
 func (st *eventStream) run(ctx context.Context, out frameSink) (quiet bool) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -183,8 +189,8 @@ func (st *eventStream) run(ctx context.Context, out frameSink) (quiet bool) {
 	}
 }
 
-// flush writes the events that are stored when the node drains. Its workers have only just stopped,
-// so the last of them may end the run.
+// flush writes the events that are stored when the node drains. The node's workers have only just
+// stopped, so the last of these events may end the run.
 func (st *eventStream) flush(ctx context.Context, out frameSink) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), FlushTimeout)
 	defer cancel()

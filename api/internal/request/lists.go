@@ -11,8 +11,10 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// PageOf sorts a complete list by name, and returns the requested page and the cursor of the next one.
-func PageOf[T any](c *Call, list string, limit int, items []T, name func(T) string) (page []T, next string, err error) {
+// PageOf sorts a complete list by name, and returns the requested page and the cursor of the next page.
+func PageOf[T any](
+	c *Call, list string, limit int, items []T, name func(T) string,
+) (page []T, next string, err error) {
 	after, err := tenancy.ParseCursor(c.Query.Get("cursor"), c.Auth.TenantID, list, "")
 	if err != nil {
 		return nil, "", err
@@ -30,7 +32,9 @@ func PageOf[T any](c *Call, list string, limit int, items []T, name func(T) stri
 }
 
 // GetOne responds with one of the tenant's objects, selected by the id in the path.
-func GetOne[V any](c *Call, noun, param string, get func(context.Context, storage.Read, string, string) (*V, uint64, error)) error {
+func GetOne[V any](
+	c *Call, noun, param string, get func(context.Context, storage.Read, string, string) (*V, uint64, error),
+) error {
 	name, read, err := c.ReadOne(param)
 	if err != nil {
 		return err
@@ -40,7 +44,9 @@ func GetOne[V any](c *Call, noun, param string, get func(context.Context, storag
 }
 
 // ListPage responds with one page of the tenant's objects.
-func ListPage[V any](c *Call, plural string, get func(context.Context, storage.Read, string, string, int) ([]V, string, uint64, error)) error {
+func ListPage[V any](
+	c *Call, plural string, get func(context.Context, storage.Read, string, string, int) ([]V, string, uint64, error),
+) error {
 	read, cursor, limit, err := c.Page()
 	if err != nil {
 		return err
@@ -49,8 +55,11 @@ func ListPage[V any](c *Call, plural string, get func(context.Context, storage.R
 	return c.Result(index, err, http.StatusOK, reply.List(plural, items), reply.Cursor(next))
 }
 
-// ListAll responds with one page of the objects that the cluster has, which are few enough to read them all. name identifies one.
-func ListAll[V any](c *Call, plural string, get func(context.Context, storage.Read) ([]V, uint64, error), name func(V) string) error {
+// ListAll responds with one page of the objects that the cluster has, which are few enough to read
+// them all. name identifies an object.
+func ListAll[V any](
+	c *Call, plural string, get func(context.Context, storage.Read) ([]V, uint64, error), name func(V) string,
+) error {
 	read, _, limit, err := c.Page()
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
-
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -23,12 +22,16 @@ type Node struct {
 	// Behind returns an error while the node doesn't learn what happens in its cluster.
 	Behind  func() error
 	Streams *StreamRegistry
-	// LargeBodies counts the memory of bodies beyond their first MiB, and MediumBodies that MiB.
+	// LargeBodies counts the memory of bodies beyond their first MiB, and MediumBodies counts the
+	// first MiB.
 	LargeBodies, MediumBodies BodyPool
 	Log                       *zap.Logger
 }
 
 // NewCall returns the Call for a request that has just arrived.
 func (n *Node) NewCall(w http.ResponseWriter, r *http.Request, checks Checks) Call {
-	return Call{Checks: checks, Log: n.Log, node: n, Writer: w, Request: r, Start: time.Now(), RequestID: id.New(id.Request)}
+	return Call{
+		Checks: checks, Log: n.Log, node: n,
+		Writer: w, Request: r, Start: time.Now(), RequestID: id.New(id.Request),
+	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A put keeps the protections that its body omits. The handler reads the stored object, adds the stored
-// protections to the body, and writes on the condition that the object is still the one that it has read.
+// protections to the body, and writes on the condition that the object hasn't changed since the read.
 
 // maxAmendments limits the attempts of one put. An attempt fails only if another change succeeds.
 const maxAmendments = 200
@@ -48,30 +48,31 @@ func (c *Call) BasedOnNone() {
 	}
 }
 
-// WithOmitted returns the object sent with the members of kept that it omits, at any depth. A member that
-// is null isn't omitted.
+// WithOmitted adds to the object sent the fields of kept that sent omits, at any depth. A field that
+// is null doesn't count as omitted.
 func WithOmitted(sent json.RawMessage, kept any) json.RawMessage {
 	return mergeObjects(sent, rawjson.MustMarshal(kept))
 }
 
-// mergeObjects returns sent itself unless both values are objects.
+// mergeObjects is WithOmitted for two encoded values. It returns sent itself unless both values are
+// objects.
 func mergeObjects(sent, kept json.RawMessage) json.RawMessage {
-	keptMembers, err := rawjson.Members(kept)
-	if err != nil || len(keptMembers) == 0 || checkObject(sent) != nil {
+	keptFields, err := rawjson.Members(kept)
+	if err != nil || len(keptFields) == 0 || checkObject(sent) != nil {
 		return sent
 	}
-	members, err := rawjson.Members(sent)
+	fields, err := rawjson.Members(sent)
 	if err != nil {
 		return sent
 	}
 
-	for _, stored := range keptMembers {
-		i := slices.IndexFunc(members, func(m rawjson.Member) bool { return m.Name == stored.Name })
+	for _, stored := range keptFields {
+		i := slices.IndexFunc(fields, func(m rawjson.Member) bool { return m.Name == stored.Name })
 		if i < 0 {
-			members = append(members, stored)
+			fields = append(fields, stored)
 			continue
 		}
-		members[i].Value = mergeObjects(members[i].Value, stored.Value)
+		fields[i].Value = mergeObjects(fields[i].Value, stored.Value)
 	}
-	return rawjson.Object(members)
+	return rawjson.Object(fields)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
+// Param returns a path parameter, without the slash with which a catch-all parameter begins.
 func (c *Call) Param(name string) string { return strings.TrimPrefix(c.Params.ByName(name), "/") }
 
 // PathID returns a path parameter that has to be an identifier.
@@ -24,10 +25,12 @@ func ValidID(field, v string) error {
 	if id.Valid(v) {
 		return nil
 	}
-	return fault.Invalid(field, "%s must be 1 to %d characters of [A-Za-z0-9._-].", field[strings.LastIndexByte(field, '.')+1:], id.MaxLen)
+	name := field[strings.LastIndexByte(field, '.')+1:]
+	return fault.Invalid(field, "%s must be 1 to %d characters of [A-Za-z0-9._-].", name, id.MaxLen)
 }
 
-// Seconds returns a duration that a body gives in seconds. What receives it decides which are too long; this bound avoids an overflow.
+// Seconds returns a duration that a body gives in seconds. The service that receives the duration
+// decides whether it is too long. The bound in this function only avoids an overflow.
 func Seconds(field string, n int64) (time.Duration, error) {
 	if n < 0 || n > int64(365*24*time.Hour/time.Second) {
 		return 0, fault.Invalid(field, "%s must be between 0 and 2592000 (30 days).", field)
@@ -35,7 +38,8 @@ func Seconds(field string, n int64) (time.Duration, error) {
 	return time.Duration(n) * time.Second, nil
 }
 
-// ReadOptions returns the consistency and the index that the caller requests. It waits until this node has reached that index.
+// ReadOptions returns the consistency and the index that the caller requests. It waits until this
+// node has reached that index.
 func (c *Call) ReadOptions() (storage.Read, error) {
 	var r storage.Read
 	switch v := c.Query.Get("consistency"); {
@@ -61,7 +65,8 @@ func (c *Call) ReadOptions() (storage.Read, error) {
 	return r, nil
 }
 
-// ReadOne is read for one object. It also returns the object's id, which is the path parameter param.
+// ReadOne is ReadOptions for one object. It also returns the object's id, which is the path parameter
+// param.
 func (c *Call) ReadOne(param string) (objectID string, read storage.Read, err error) {
 	if objectID, err = c.PathID(param); err == nil {
 		read, err = c.ReadOptions()
@@ -72,8 +77,8 @@ func (c *Call) ReadOne(param string) (objectID string, read storage.Read, err er
 // indexWait is how long a request waits for this node's copy to reach the requested index.
 const indexWait = 5 * time.Second
 
-// AwaitIndex returns when this node's copy has reached index, or an error after indexWait, as a caller may request an index that is
-// never reached.
+// AwaitIndex returns when this node's copy has reached index, or an error after indexWait, as a
+// caller may request an index that is never reached.
 func (c *Call) AwaitIndex(index uint64) error {
 	if c.node.Store.Status().Applied >= index {
 		return nil
@@ -89,7 +94,7 @@ func (c *Call) AwaitIndex(index uint64) error {
 	return err
 }
 
-// Page returns what the query of a list asks for: how to read (see read), the cursor and the limit.
+// Page returns what the query of a list asks for: how to read (see ReadOptions), the cursor and the limit.
 // The limit is 1 to 500; the default is 50.
 func (c *Call) Page() (read storage.Read, cursor string, limit int, err error) {
 	if read, err = c.ReadOptions(); err != nil {
@@ -105,7 +110,8 @@ func (c *Call) Page() (read storage.Read, cursor string, limit int, err error) {
 	return read, c.Query.Get("cursor"), limit, nil
 }
 
-// Time parses an RFC 3339 time or a date in UTC from the query; it returns the zero time if the parameter is missing.
+// Time parses an RFC 3339 time or a date in UTC from the query; it returns the zero time if the
+// parameter is missing.
 func (c *Call) Time(name string) (time.Time, error) {
 	v := c.Query.Get(name)
 	if v == "" {
@@ -121,7 +127,8 @@ func (c *Call) Time(name string) (time.Time, error) {
 	return t.UTC(), nil
 }
 
-// ResumeAt returns the sequence of the last event that the client has: the largest value in the query and in Last-Event-ID.
+// ResumeAt returns the sequence of the last event that the client has: the largest value in the query
+// and in Last-Event-ID.
 func (c *Call) ResumeAt() (uint64, error) {
 	var after uint64
 	take := func(name, v string) error {
@@ -139,9 +146,14 @@ func (c *Call) ResumeAt() (uint64, error) {
 			}
 		}
 	}
-	// What EventSource sends when it reconnects, and what its polyfills send where they can't set headers. "" is the id before
-	// any event.
-	for name, v := range map[string]string{"Last-Event-ID": c.Request.Header.Get("Last-Event-ID"), "lastEventId": c.Query.Get("lastEventId")} {
+
+	// EventSource sends the header when it reconnects, and its polyfills send the parameter where they
+	// can't set headers. "" is the id before any event.
+	lastEventIDs := map[string]string{
+		"Last-Event-ID": c.Request.Header.Get("Last-Event-ID"),
+		"lastEventId":   c.Query.Get("lastEventId"),
+	}
+	for name, v := range lastEventIDs {
 		if v != "" {
 			if err := take(name, v); err != nil {
 				return 0, err

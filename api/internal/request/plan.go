@@ -20,7 +20,7 @@ import (
 // PutPlanner is the part of a resource that says what a put would do.
 type PutPlanner[T, V any] struct {
 	// Compare validates an object as a put does, without contacting a server. It returns the stored
-	// object, or nil, and the one that would replace it.
+	// object, or nil, and the object that would replace it.
 	Compare func(T) (before, after *V, err error)
 	// Mask, if set, returns an object with its secrets masked.
 	Mask func(V) *V
@@ -32,7 +32,8 @@ type PutPlanner[T, V any] struct {
 	// Set and ManagedBy return the managed_by of an object as it is sent and as it is stored.
 	Set       func(*T) string
 	ManagedBy func(*V) *string
-	Manage    func(ctx context.Context, by tenancy.Actor, id, set string) (uint64, error)
+	// Manage moves an object into a set, and changes nothing else.
+	Manage func(ctx context.Context, by tenancy.Actor, id, set string) (uint64, error)
 }
 
 // PlannedObjects names the objects that the caller is going to put first. References to them are valid.
@@ -44,16 +45,17 @@ type PlannedObjects struct {
 	ReplacedTool string `json:"replaced_tool"`
 }
 
-// The methods of planned may be called on nil, which has no objects.
-
+// HasAgent reports whether the caller is going to put the agent. p may be nil.
 func (p *PlannedObjects) HasAgent(agentID string) bool {
 	return p != nil && slices.Contains(p.Agents, agentID)
 }
 
+// HasRuleset reports whether the caller is going to put the ruleset. p may be nil.
 func (p *PlannedObjects) HasRuleset(policyID string) bool {
 	return p != nil && slices.Contains(p.Rulesets, policyID)
 }
 
+// HasTool reports whether the caller is going to put the tool. p may be nil.
 func (p *PlannedObjects) HasTool(toolID string) bool {
 	return p != nil && slices.Contains(p.Tools, toolID)
 }
@@ -70,7 +72,7 @@ type PutPlan struct {
 	Action  string            `json:"action"`
 	Changes []jsondiff.Change `json:"changes"`
 	Effects []string          `json:"effects"`
-	// ETag and ManagedBy are those of the stored object.
+	// ETag and ManagedBy describe the stored object.
 	ETag      string `json:"etag,omitempty"`
 	ManagedBy string `json:"managed_by,omitempty"`
 }
@@ -103,11 +105,11 @@ func (r Resource[T, V]) ServePlan(c *Call) error {
 		c.BodyWarnings = append(c.BodyWarnings, r.Warnings(after)...)
 	}
 
-	members := []reply.Field{reply.Of("plan", p), reply.Warnings(c.BodyWarnings)}
+	fields := []reply.Field{reply.Of("plan", p), reply.Warnings(c.BodyWarnings)}
 	if notices := r.noticesOf(after); len(notices) > 0 {
-		members = append(members, reply.Of("notices", notices))
+		fields = append(fields, reply.Of("notices", notices))
 	}
-	return c.Reply(http.StatusOK, members...)
+	return c.Reply(http.StatusOK, fields...)
 }
 
 // planPut returns what a put of v would do, and what it would store.
@@ -118,7 +120,9 @@ func (r Resource[T, V]) planPut(v T) (*PutPlan, *V, error) {
 	}
 	p := &PutPlan{Action: PlanCreate, Effects: []string{}}
 	if before != nil {
-		p.Action, p.ETag, p.ManagedBy = PlanUpdate, `"`+tenancy.Edition(r.Updated(before))+`"`, *r.Plan.ManagedBy(before)
+		p.Action = PlanUpdate
+		p.ETag = `"` + tenancy.Edition(r.Updated(before)) + `"`
+		p.ManagedBy = *r.Plan.ManagedBy(before)
 	}
 	*r.Plan.ManagedBy(after) = tenancy.ManagedByAfterPut(p.ManagedBy, r.Plan.Set(&v))
 	old, errOld := r.Plan.encode(before)
@@ -143,7 +147,8 @@ func (p *PutPlanner[T, V]) encode(v *V) (encoded jsondiff.Value, err error) {
 		return encoded, nil
 	}
 	encoded.Whole, err = json.Marshal(v)
-	if encoded.Shown = encoded.Whole; err == nil && p.Mask != nil {
+	encoded.Shown = encoded.Whole
+	if err == nil && p.Mask != nil {
 		encoded.Shown, err = json.Marshal(p.Mask(*v))
 	}
 	return encoded, err
@@ -166,11 +171,14 @@ func (r Resource[T, V]) store(c *Call, v T) (stored *V, isNew bool, index uint64
 	return stored, false, index, err
 }
 
-// Latest is how a plan reads: an outdated copy would report a changed object as unchanged.
+// Latest returns the options with which a plan reads: an outdated copy would report a changed object
+// as unchanged.
 func Latest() storage.Read { return storage.Read{Consistency: storage.Linearizable} }
 
 // StoredOrNil returns the latest state of one of the tenant's objects, or nil if there is none.
-func StoredOrNil[V any](c *Call, id string, get func(context.Context, storage.Read, string, string) (*V, uint64, error)) (*V, error) {
+func StoredOrNil[V any](
+	c *Call, id string, get func(context.Context, storage.Read, string, string) (*V, uint64, error),
+) (*V, error) {
 	v, _, err := get(c.Context(), Latest(), c.Auth.TenantID, id)
 	if fault.Is(err, fault.NotFound) {
 		return nil, nil

@@ -15,35 +15,36 @@ import (
 // WriteTimeout is the time limit for one write to a client that reads slowly.
 const WriteTimeout = 15 * time.Second
 
-// smallAnswer is the size of the largest response that is written without a deadline, in bytes.
-const smallAnswer = 4 << 10
+// smallResponse is the size of the largest response that is written without a deadline, in bytes.
+const smallResponse = 4 << 10
 
-// Result responds with what a service has returned: its error, or else the members according to the state at index.
-func (c *Call) Result(index uint64, err error, status int, members ...reply.Field) error {
+// Result responds with what a service has returned: its error, or else the fields, which describe the
+// state at index.
+func (c *Call) Result(index uint64, err error, status int, fields ...reply.Field) error {
 	if err != nil {
 		return err
 	}
 	c.Index = index
-	return c.Reply(status, members...)
+	return c.Reply(status, fields...)
 }
 
-// Reply responds with a JSON object of the given members, plus correlation_id and tenant_id.
-func (c *Call) Reply(status int, members ...reply.Field) error {
+// Reply responds with a JSON object of the given fields, plus correlation_id and tenant_id.
+func (c *Call) Reply(status int, fields ...reply.Field) error {
 	b := make([]byte, 0, 1024)
 	b = append(b, '{')
-	for _, m := range members {
-		if m.Name == "" && m.Value == nil {
+	for _, f := range fields {
+		if f.Name == "" && f.Value == nil {
 			continue
 		}
 
-		raw, err := json.Marshal(m.Value)
+		raw, err := json.Marshal(f.Value)
 		if err != nil {
-			return fmt.Errorf("api: failed to encode %s: %w", m.Name, err)
+			return fmt.Errorf("api: failed to encode %s: %w", f.Name, err)
 		}
-		if m.Name == "" {
+		if f.Name == "" {
 			raw = raw[1 : len(raw)-1] // without the braces
 		} else {
-			b = append(append(append(b, '"'), m.Name...), '"', ':')
+			b = append(append(append(b, '"'), f.Name...), '"', ':')
 		}
 		b = append(append(b, raw...), ',')
 	}
@@ -71,7 +72,8 @@ func (c *Call) WriteBody(status int, kind string, b []byte) error {
 	if c.Request.Method == http.MethodHead {
 		return nil
 	}
-	if len(b) > smallAnswer { // a small one fits into the connection's buffers, whether the client reads it or not
+	// A small response fits into the connection's buffers, whether the client reads it or not.
+	if len(b) > smallResponse {
 		rc := http.NewResponseController(c.Writer)
 		_ = rc.SetWriteDeadline(time.Now().Add(WriteTimeout + time.Duration(len(b)/bodyPace)*time.Second))
 		defer func() { _ = rc.SetWriteDeadline(time.Time{}) }()
@@ -141,7 +143,7 @@ func appendString(b []byte, s string) []byte {
 // headerPath matches a path that a header can hold as it is. Names are chosen by the sender.
 var headerPath = regexp.MustCompile(`^[\w.\[\]-]{1,200}$`)
 
-// ignoredFields returns the header value that names the members of a body that have no effect.
+// ignoredFields returns the header value that names the fields of a body that have no effect.
 func ignoredFields(paths []string) string {
 	var names []string
 	for _, path := range paths {
@@ -163,7 +165,8 @@ func (c *Call) mayBeOutdated() bool {
 	return returning || c.node.Store.Status().Leader == "" || c.node.Behind() != nil
 }
 
-// WarningFields returns a response's warnings and, for programs, the rulesets that OfRedaction has found.
+// WarningFields returns a response's warnings and, for programs, the rulesets that
+// warnings.Finder.OfRedaction has found.
 func (c *Call) WarningFields(texts []string) []reply.Field {
 	fields := []reply.Field{reply.Warnings(texts)}
 	if len(c.NonRedacting) > 0 {

@@ -15,11 +15,12 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Resource describes the objects of one kind that a tenant owns: how requests name them, and what stores them. The handlers that get,
-// list, put and delete them follow from it. T is an object as it is sent, V as it is stored.
+// Resource describes the objects of one kind that a tenant owns: how requests name them, and what
+// stores them. The handlers that get, list, put and delete the objects follow from this description.
+// T is an object as it is sent, and V is an object as it is stored.
 type Resource[T, V any] struct {
-	Noun, Plural string // names of members of bodies: agent, agents
-	Param        string // the parameter of the path that names one: agent_id
+	Noun, Plural string // names of fields of bodies: agent, agents
+	Param        string // the parameter of the path that names an object: agent_id
 
 	Get    func(ctx context.Context, r storage.Read, tenantID, id string) (*V, uint64, error)
 	List   func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]V, string, uint64, error)
@@ -31,7 +32,7 @@ type Resource[T, V any] struct {
 	// Kept, if set, returns the protections that a put keeps if its body omits them, as a part of a body.
 	// stored is nil for a new object.
 	Kept func(id string, stored *V) (any, error)
-	// Amends is set if put completes the object from the stored one by itself.
+	// Amends is set if Put completes the object from the stored object by itself.
 	Amends bool
 	// Check, if set, makes further checks before an object is stored.
 	Check func(*T) error
@@ -39,15 +40,16 @@ type Resource[T, V any] struct {
 	Updated func(*V) time.Time
 	// Warnings, if set, returns what may be wrong with a stored object.
 	Warnings func(*V) []string
-	// WarnsOnGet is set if a get returns the warnings too. They must not need the network.
+	// WarnsOnGet is set if a get returns the warnings too. Warnings must then not need the network.
 	WarnsOnGet bool
-	// Notices, if set, returns warnings that depend on routes or the cluster. A put and a get add them to
-	// their warnings. A plan keeps them apart, because its warnings fail "apply --strict".
+	// Notices, if set, returns warnings that depend on routes or the cluster. A put and a get add the
+	// notices to their warnings. A plan keeps the notices apart, because a plan's warnings fail
+	// "apply --strict".
 	Notices func(*V) []string
 	// Consequences, if set, returns warnings about what a put has changed. before is nil for a new object.
-	// A plan has none, so they never fail "apply --strict".
+	// A plan omits these warnings, so they never fail "apply --strict".
 	Consequences func(before, after *V) []string
-	// Status, if set, returns further members for the response to a get.
+	// Status, if set, returns further fields for the response to a get.
 	Status func(*V) []reply.Field
 	// Plan is set for the kinds that can be planned, and belong to a set.
 	Plan *PutPlanner[T, V]
@@ -60,20 +62,20 @@ func (r Resource[T, V]) ServeGet(c *Call) error {
 		return err
 	}
 	v, index, err := r.Get(c.Context(), read, c.Auth.TenantID, name)
-	members := []reply.Field{reply.Of(r.Noun, v)}
+	fields := []reply.Field{reply.Of(r.Noun, v)}
 	if err == nil {
 		c.SetEdition(r.Updated(v))
 		if r.Status != nil {
-			members = append(members, r.Status(v)...)
+			fields = append(fields, r.Status(v)...)
 		}
 
 		found := r.noticesOf(v)
 		if r.WarnsOnGet {
 			found = append(found, r.Warnings(v)...)
 		}
-		members = append(members, c.WarningFields(found)...)
+		fields = append(fields, c.WarningFields(found)...)
 	}
-	return c.Result(index, err, http.StatusOK, members...)
+	return c.Result(index, err, http.StatusOK, fields...)
 }
 
 // ServeList responds with one page of the tenant's objects.
@@ -87,7 +89,7 @@ func (r Resource[T, V]) ServePut(c *Call) error {
 	if err != nil {
 		return err
 	}
-	c.Planned = nil // a put takes the same body as a plan, but what it refers to must exist
+	c.Planned = nil // a put takes the same body as a plan, but the objects that a put refers to must exist
 
 	var before, stored *V
 	var isNew bool
@@ -113,8 +115,8 @@ func (r Resource[T, V]) ServePut(c *Call) error {
 		found = slices.Concat(c.BodyWarnings, r.Warnings(stored), found)
 	}
 
-	members := append([]reply.Field{reply.Of(r.Noun, stored)}, c.WarningFields(found)...)
-	return c.Result(index, nil, reply.Created(isNew), members...)
+	fields := append([]reply.Field{reply.Of(r.Noun, stored)}, c.WarningFields(found)...)
+	return c.Result(index, nil, reply.Created(isNew), fields...)
 }
 
 func (r Resource[T, V]) noticesOf(v *V) []string {
@@ -139,7 +141,7 @@ func (r Resource[T, V]) read(c *Call) (name string, sent json.RawMessage, err er
 }
 
 // complete decodes the object that was sent, with the protections that it omits. It also returns the
-// stored object, if there is one and the put depends on it.
+// stored object, if that object exists and the put depends on it.
 func (r Resource[T, V]) complete(c *Call, name string, sent json.RawMessage) (v T, before *V, err error) {
 	dependsOnStored := r.Kept != nil || r.Amends
 	if dependsOnStored || r.Consequences != nil {
@@ -195,7 +197,8 @@ func (r Resource[T, V]) ServeDelete(c *Call) error {
 	return c.DeleteOne(r.Param, r.Delete)
 }
 
-// DecodeObject reads the request's body, which holds an object as its member noun, and decodes the object into v.
+// DecodeObject reads the request's body, which holds an object in the field noun, and decodes the
+// object into v.
 func (c *Call) DecodeObject(noun string, v any) error {
 	raw, err := c.RawObject(noun)
 	if err != nil {
@@ -204,7 +207,7 @@ func (c *Call) DecodeObject(noun string, v any) error {
 	return c.DecodePart(noun, raw, v)
 }
 
-// RawObject reads the request's body, and returns its member noun.
+// RawObject reads the request's body, and returns the value of its field noun.
 func (c *Call) RawObject(noun string) (json.RawMessage, error) {
 	var body map[string]json.RawMessage
 	if err := c.DecodeBody(&body); err != nil {

@@ -10,14 +10,16 @@ import (
 
 var crlf = []byte("\r\n")
 
-// connSink continues a chunked response (RFC 9112, section 7.1) on a hijacked connection. The last chunk is only ever written
-// after the final event; then the connection is returned to the server that it came from.
+// connSink continues a chunked response (RFC 9112, section 7.1) on a hijacked connection. The last
+// chunk is only ever written after the final event; then the connection is returned to the server
+// that it came from.
 type connSink struct {
 	conn net.Conn
 	home *http.Server // nil: the connection is closed after the response
 	ok   bool
 }
 
+// WriteFrames writes the frames as one chunk.
 func (s *connSink) WriteFrames(frames []byte) error {
 	_ = s.conn.SetWriteDeadline(time.Now().Add(WriteTimeout))
 	var size [16]byte
@@ -26,12 +28,14 @@ func (s *connSink) WriteFrames(frames []byte) error {
 	return err
 }
 
+// Finish writes the last chunk, which marks the response as complete.
 func (s *connSink) Finish() {
 	_ = s.conn.SetWriteDeadline(time.Now().Add(WriteTimeout))
 	_, err := s.conn.Write([]byte("0\r\n\r\n"))
 	s.ok = err == nil
 }
 
+// Close returns the connection to its server after a complete response, and closes it otherwise.
 func (s *connSink) Close() {
 	if !s.ok || s.home == nil || s.conn.SetWriteDeadline(time.Time{}) != nil {
 		_ = s.conn.Close()
@@ -44,10 +48,11 @@ func (s *connSink) Close() {
 	}
 }
 
-// returnedConn is a connection between two requests. The server that it is returned to takes it for a new one, and would close it if the
-// next request didn't begin within the time for a request's header; clients, which expect a connection to stay open for longer,
-// would lose a request that they send at that moment. So the first deadline counts from the next request's first byte, for which the
-// connection waits as long as any idle one.
+// returnedConn is a connection between two requests. The server to which the connection is returned
+// takes it for a new connection, and would close it if the next request didn't begin within the time
+// for a request's header. Clients expect a connection to stay open for longer, and would lose a
+// request that they send at that moment. So the first deadline counts from the next request's first
+// byte, and the connection waits for that byte as long as any idle connection does.
 type returnedConn struct {
 	net.Conn
 	idle   time.Duration // 0: without limit
@@ -90,7 +95,8 @@ var _ net.Listener = (*singleConnListener)(nil)
 // Accept implements net.Listener.
 func (l *singleConnListener) Accept() (net.Conn, error) {
 	conn := l.conn
-	if l.conn = nil; conn == nil {
+	l.conn = nil
+	if conn == nil {
 		return nil, net.ErrClosed
 	}
 	return conn, nil

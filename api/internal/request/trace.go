@@ -5,7 +5,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 )
 
-// ContinueTrace has what the call does belong to the trace of a caller's traceparent.
+// ContinueTrace makes the call's work a part of the trace that the caller's traceparent names.
 func (c *Call) ContinueTrace(in string) {
 	c.Traceparent, c.parentSpan = nextTraceparent(in), ""
 	if validTraceparent(in) {
@@ -18,8 +18,8 @@ func (c *Call) RunMeta() run.Meta {
 	return run.Meta{Traceparent: c.Traceparent, ParentSpan: c.parentSpan, CorrelationID: c.CorrelationID}
 }
 
-// nextTraceparent returns a traceparent that continues the trace of in with a new span. If in is invalid, the trace is new too
-// (W3C Trace Context, section 3.2).
+// nextTraceparent returns a traceparent that continues the trace of in with a new span. If in is
+// invalid, the trace is new too (W3C Trace Context, section 3.2).
 func nextTraceparent(in string) string {
 	own := event.NewTraceparent()
 	if validTraceparent(in) {
@@ -40,7 +40,9 @@ func hexSpan(s string, nonZero bool) bool {
 	zero := true
 	for i := 0; i < len(s); i++ {
 		c := s[i]
-		if !('0' <= c && c <= '9' || 'a' <= c && c <= 'f') {
+		isDigit := '0' <= c && c <= '9'
+		isHexLetter := 'a' <= c && c <= 'f'
+		if !isDigit && !isHexLetter {
 			return false
 		}
 		zero = zero && c == '0'
@@ -48,7 +50,8 @@ func hexSpan(s string, nonZero bool) bool {
 	return !(nonZero && zero)
 }
 
-// WellFormed reports whether a correlation id may be kept: 1 to 128 visible ASCII characters that need no escape.
+// WellFormed reports whether a correlation id may be kept: 1 to 128 visible ASCII characters that
+// need no escape.
 func WellFormed(s string) bool {
 	if len(s) == 0 || len(s) > 128 {
 		return false

@@ -26,11 +26,13 @@ func isEnvelopeField(name string) bool {
 }
 
 // ignorableFields lists the fields that a request may have without effect, by the name of their object.
-// Responses have them.
+// Responses have these fields.
 var ignorableFields = map[string][]string{
 	"agent":           {"hosted_by", "offer_name"},
 	"audit_retention": {"chain"},
-	"backend":         {"name", "header_names", "models", "other_tenants", "embedding_models", "created_at", "updated_at"},
+	"backend": {
+		"name", "header_names", "models", "other_tenants", "embedding_models", "created_at", "updated_at",
+	},
 	"file_bucket": {
 		"folder", "files", "bytes", "embedded_files", "pending_deletions", "unfinished_uploads", "reclaimable_bytes",
 		"more_to_prune", "removal_suspended", "created_at", "updated_at",
@@ -44,7 +46,8 @@ var ignorableFields = map[string][]string{
 	"tenant_update": {"status", "created_at", "updated_at"},
 }
 
-// Ignorable returns the tolerance of the member at a path of the body, or for "" of the body itself.
+// Ignorable returns the tolerance for the field at a path of the body. The path "" stands for the
+// body itself.
 func Ignorable(within string) fieldTolerance {
 	return func(path string, _ []byte) bool {
 		if within != "" {
@@ -55,20 +58,21 @@ func Ignorable(within string) fieldTolerance {
 		switch {
 		case !isNested:
 			return isEnvelopeField(path)
-		case strings.HasPrefix(path, "prices.models."): // see checkOwnPrices
+		case strings.HasPrefix(path, "prices.models."): // see checkOwnPrices in package models
 			return true
 		}
 		return slices.Contains(ignorableFields[object], name)
 	}
 }
 
-// DecodePart decodes raw, which is the member at path of the body and was taken over undecoded, into v.
+// DecodePart decodes raw, which is the field at path of the body and was taken over undecoded, into v.
 func (c *Call) DecodePart(path string, raw []byte, v any) error {
 	return c.Inspect(path, raw, v, nil, Ignorable(path))
 }
 
-// DecodeStoredPart is part for a member that is stored as it is sent. An earlier release may have stored unknown
-// fields in that member, and a put may return those unchanged. stored returns the member as a get shows it.
+// DecodeStoredPart is DecodePart for a part of the body that is stored as it is sent. An earlier
+// release may have stored unknown fields in that part, and a put may return those fields unchanged.
+// stored returns the part as a get shows it.
 func (c *Call) DecodeStoredPart(path string, raw []byte, v any, stored func() json.RawMessage) error {
 	if len(raw) == 0 {
 		return nil
@@ -76,11 +80,12 @@ func (c *Call) DecodeStoredPart(path string, raw []byte, v any, stored func() js
 	return c.Inspect(path, raw, v, nil, AlreadyIn(stored, v))
 }
 
-// AlreadyIn tolerates the fields that a stored member has with the same values.
+// AlreadyIn tolerates the fields that a stored part of a body has with the same values.
 func AlreadyIn(stored func() json.RawMessage, v any) fieldTolerance {
 	fields := sync.OnceValue(func() map[string][]byte {
 		found := map[string][]byte{}
-		_ = strictjson.VisitIgnored(stored(), v, func(path string, value []byte) { found[path] = value }) // it may be empty
+		// The error is ignored, because the stored part may be empty.
+		_ = strictjson.VisitIgnored(stored(), v, func(path string, value []byte) { found[path] = value })
 		return found
 	})
 
@@ -88,7 +93,7 @@ func AlreadyIn(stored func() json.RawMessage, v any) fieldTolerance {
 }
 
 // Inspect decodes raw into v, and refuses the first unknown field unless the route is tolerant. path
-// locates raw in the body, and is "" for the body itself. visit is that of strictjson.Visit.
+// locates raw in the body, and is "" for the body itself. visit is passed to strictjson.Inspect.
 func (c *Call) Inspect(path string, raw []byte, v any, visit func(name, raw []byte), tolerated fieldTolerance) error {
 	unknown, err := strictjson.Inspect(raw, v, visit)
 	if len(unknown) == 0 {
@@ -99,7 +104,8 @@ func (c *Call) Inspect(path string, raw []byte, v any, visit func(name, raw []by
 	return cmp.Or(c.CheckKnownFields(path, raw, v, tolerated), strictjson.Within(path, err))
 }
 
-// CheckKnownFields is inspect for a member that is decoded elsewhere, which also reports its other errors.
+// CheckKnownFields is Inspect for a part of the body that is decoded elsewhere. The decoder of that
+// part reports all other errors.
 func (c *Call) CheckKnownFields(path string, raw []byte, v any, tolerated fieldTolerance) error {
 	if !c.Strict {
 		return nil
