@@ -7,6 +7,9 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 )
 
+// maxStreams limits the event streams of a node that has enough file descriptors.
+const maxStreams = 16_384
+
 // Contract returns the range of wire contract versions that this node supports.
 func Contract() negotiation.Range {
 	return negotiation.Range{Min: negotiation.Version{Major: 1, Minor: 2}, Max: negotiation.Version{Major: 1, Minor: 2}}
@@ -14,6 +17,20 @@ func Contract() negotiation.Range {
 
 // APIVersions returns the API versions that this node serves.
 func APIVersions() []string { return []string{"v1"} }
+
+// About is a node's description of itself.
+type About struct {
+	Version, Commit, BuiltAt      string
+	StackID, Organization, Region string
+	TrustDomain, ClusterID, Mode  string
+	StoreEpoch                    string
+	APIURL, FederationURL         string
+	MaxConcurrentRuns             int
+	MaxEventStreams               int // lowers the limit of 16,384; 0 doesn't
+	Capabilities                  func() map[string]bool
+	Backends                      []string
+	Tiers                         []string
+}
 
 // Limits returns the limits that this node announces to others.
 func (a *About) Limits() map[string]int64 {
@@ -37,23 +54,6 @@ func (a *About) Info() registry.Info {
 func (a *About) capabilities() registry.Capabilities {
 	return registry.Capabilities{Supports: a.Capabilities(), Contract: Contract(), Limits: a.Limits()}
 }
-
-// About is a node's description of itself.
-type About struct {
-	Version, Commit, BuiltAt      string
-	StackID, Organization, Region string
-	TrustDomain, ClusterID, Mode  string
-	StoreEpoch                    string
-	APIURL, FederationURL         string
-	MaxConcurrentRuns             int
-	MaxEventStreams               int // lowers the limit of 16,384; 0 doesn't
-	Capabilities                  func() map[string]bool
-	Backends                      []string
-	Tiers                         []string
-}
-
-// maxStreams limits the event streams of a node that has enough file descriptors.
-const maxStreams = 16_384
 
 func (a *About) maxStreams() int { return min(cmp.Or(a.MaxEventStreams, maxStreams), maxStreams) }
 

@@ -8,6 +8,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
+var errRevoked = errors.New("api: stream closed because the client's credential is no longer valid")
+
 // Recheck returns a function that checks the caller's rights again while a stream is open.
 func (c *call) Recheck() (func(context.Context) error, error) { return c.RecheckScope(c.Route.Scope) }
 
@@ -57,5 +59,3 @@ func (c *call) RecheckScope(scope tenancy.Scope) (func(context.Context) error, e
 		return nil
 	}, nil
 }
-
-var errRevoked = errors.New("api: stream closed because the client's credential is no longer valid")

@@ -15,6 +15,19 @@ import (
 	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
+// resolveBody limits the body of an outcome, in bytes. That of a tool worker may have the images of a whole MCP result.
+const resolveBody = 6 << 20
+
+// ingestBody is the maximum body size of events:ingest, in bytes.
+const ingestBody = 4 << 20
+
+// pricesBody is the maximum size of a price list, in bytes. The public list has 2 million.
+const pricesBody = 8 << 20
+
+const grantPath = "/v1/federation/grants/{organization}/{partner_tenant_id}"
+
+const secretsPath = "/v1/admin/cluster/secrets"
+
 // apiRoutes are all routes of the API, public and admin.
 var apiRoutes = []Route{
 	open("GET", "/healthz", (*call).healthz),
@@ -259,16 +272,3 @@ var apiRoutes = []Route{
 	tenantAdmin("GET", "/v1/admin/prices", models.Handler.GetPrices).viewers(),
 	{Method: "PUT", Template: "/v1/admin/prices", Scope: tenancy.PlatformAdmin, Admin: true, MaxBody: pricesBody, serve: by(models.Handler.PutPrices)},
 }
-
-// resolveBody limits the body of an outcome, in bytes. That of a tool worker may have the images of a whole MCP result.
-const resolveBody = 6 << 20
-
-// ingestBody is the maximum body size of events:ingest, in bytes.
-const ingestBody = 4 << 20
-
-const grantPath = "/v1/federation/grants/{organization}/{partner_tenant_id}"
-
-// pricesBody is the maximum size of a price list, in bytes. The public list has 2 million.
-const pricesBody = 8 << 20
-
-const secretsPath = "/v1/admin/cluster/secrets"

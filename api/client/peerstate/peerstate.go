@@ -18,6 +18,9 @@ const (
 	Reachable = "reachable"
 )
 
+// FeaturesPage is the part of the manual that explains each negotiated feature.
+const FeaturesPage = "docs/reference/federation.md#features"
+
 // Of returns the verdict on a node in a word or two: Usable, or else the obstacle.
 func Of(node *client.KnownPeer) string {
 	switch {
@@ -85,9 +88,6 @@ func Listed(nodes []client.KnownPeer, away client.AwayPeer) bool {
 		return n.StackID == away.StackID || n.Address == away.Address
 	})
 }
-
-// FeaturesPage is the part of the manual that explains each negotiated feature.
-const FeaturesPage = "docs/reference/federation.md#features"
 
 // OmittedAgents says for which tenants a node hasn't listed its agents, or returns "".
 func OmittedAgents(node *client.KnownPeer) string {

@@ -82,6 +82,21 @@ func (h Handler) replyTagged(tag string, m reply.Field) error {
 	return h.Reply(http.StatusOK, m)
 }
 
+// Capabilities returns what this node can do for the caller.
+func (h Handler) Capabilities(read storage.Read) (*registry.Capabilities, error) {
+	offer := h.services.Common()
+	add := h.offerTenant
+	if h.Peer != nil {
+		add = h.offerPeer
+	}
+
+	err := add(read, &offer)
+	if err == nil {
+		offer.Digest, err = Digest(offer)
+	}
+	return &offer, err
+}
+
 // offerTenant adds what the caller's tenant may use.
 func (h Handler) offerTenant(read storage.Read, offer *registry.Capabilities) error {
 	infos, err := h.services.TenantModels(h.Call, read)
@@ -169,19 +184,4 @@ func summarizeModels(infos []model.Info) registry.ModelsOffered {
 	slices.Sort(o.Backends)
 	o.Tiers, o.Backends = slices.Compact(o.Tiers), slices.Compact(o.Backends)
 	return o
-}
-
-// Capabilities returns what this node can do for the caller.
-func (h Handler) Capabilities(read storage.Read) (*registry.Capabilities, error) {
-	offer := h.services.Common()
-	add := h.offerTenant
-	if h.Peer != nil {
-		add = h.offerPeer
-	}
-
-	err := add(read, &offer)
-	if err == nil {
-		offer.Digest, err = Digest(offer)
-	}
-	return &offer, err
 }

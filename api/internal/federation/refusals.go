@@ -12,6 +12,9 @@ import (
 	"github.com/nexixai/agentos/peer/refusal"
 )
 
+// MaxReason is the maximum length of a recorded reason for a refusal, in bytes.
+const MaxReason = 256
+
 // countForward counts a peer's forward, unless it belongs to a check.
 func (h Handler) countForward(agentID, outcome string) {
 	if h.services.Received != nil && agentID != run.CheckAgent {
@@ -62,6 +65,3 @@ func (h Handler) RefusedRun(f *fault.Error) map[string]any {
 		zap.String("organization", p.Peering.Organization), zap.String("code", string(f.Code)))
 	return details
 }
-
-// MaxReason is the maximum length of a recorded reason for a refusal, in bytes.
-const MaxReason = 256

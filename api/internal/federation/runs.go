@@ -14,19 +14,6 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// ResolveForwarded gives a call its outcome at the request of the peer that forwarded its run.
-func (h Handler) ResolveForwarded() error {
-	runID, callID, outcome, err := h.runs().ReadOutcome()
-	if err != nil {
-		return err
-	}
-	if err := h.checkForwarded(nil); err != nil {
-		return err
-	}
-	resolved, index, err := h.services.Executor.Resolve(h.Context(), h.sender(), runID, callID, outcome, h.CorrelationID)
-	return h.Result(index, err, http.StatusOK, reply.Of("call", resolved))
-}
-
 // sender returns the calling peer as package forward's type.
 func (h Handler) sender() *forward.Caller {
 	return &forward.Caller{Peering: h.Peer.Peering, StackID: h.Peer.ID.Name, TenantID: h.Peer.TenantID, Auth: h.Auth, Claims: h.Peer.Claims}
@@ -126,6 +113,19 @@ func (h Handler) ForwardedEvents() error {
 		return err
 	}
 	return h.runs().RunEvents()
+}
+
+// ResolveForwarded gives a call its outcome at the request of the peer that forwarded its run.
+func (h Handler) ResolveForwarded() error {
+	runID, callID, outcome, err := h.runs().ReadOutcome()
+	if err != nil {
+		return err
+	}
+	if err := h.checkForwarded(nil); err != nil {
+		return err
+	}
+	resolved, index, err := h.services.Executor.Resolve(h.Context(), h.sender(), runID, callID, outcome, h.CorrelationID)
+	return h.Result(index, err, http.StatusOK, reply.Of("call", resolved))
 }
 
 // CancelForwarded cancels a run at the request of the peer that has forwarded it, or is about to.

@@ -9,6 +9,18 @@ import (
 	"github.com/nexixai/agentos/peer/cluster"
 )
 
+// Joins handles the requests of nodes that belong to no cluster yet, on the cluster listener.
+type Joins interface {
+	// Allow returns fault.RateLimited if a source calls too often. It is called before the body is read.
+	Allow(source string) error
+	Join(ctx context.Context, source, correlationID string, body []byte) (*cluster.JoinResponse, error)
+}
+
+// Initiator is implemented by a Joins that can be asked to create the cluster.
+type Initiator interface {
+	Init(ctx context.Context, source, correlationID string, body []byte) (*cluster.InitResponse, error)
+}
+
 // JoinCluster handles a node's request to become a member.
 func (h Handler) JoinCluster() error {
 	source := h.SourceIP()
@@ -21,18 +33,6 @@ func (h Handler) JoinCluster() error {
 	}
 	joined, err := h.services.Joins.Join(h.Context(), source, h.CorrelationID, body)
 	return h.Result(0, err, http.StatusOK, reply.Inline(joined))
-}
-
-// Joins handles the requests of nodes that belong to no cluster yet, on the cluster listener.
-type Joins interface {
-	// Allow returns fault.RateLimited if a source calls too often. It is called before the body is read.
-	Allow(source string) error
-	Join(ctx context.Context, source, correlationID string, body []byte) (*cluster.JoinResponse, error)
-}
-
-// Initiator is implemented by a Joins that can be asked to create the cluster.
-type Initiator interface {
-	Init(ctx context.Context, source, correlationID string, body []byte) (*cluster.InitResponse, error)
 }
 
 // InitCluster handles a request to create the cluster.

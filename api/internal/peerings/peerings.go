@@ -18,24 +18,6 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// ReattachPeering confirms the cluster that another organisation has after a restore.
-func (h Handler) ReattachPeering() error {
-	peeringID, err := h.peeringID()
-	if err != nil {
-		return err
-	}
-	var body struct {
-		ClusterID string `json:"cluster_id"`
-		Unseen    bool   `json:"unseen"`
-	}
-	if err := h.DecodeBody(&body); err != nil {
-		return err
-	}
-	p, replayed, index, err := h.services.Peerings.Reattach(h.Context(), h.Actor(), peeringID, body.ClusterID, body.Unseen)
-	h.Replayed(replayed)
-	return h.Result(index, err, http.StatusOK, reply.Of("peering", p))
-}
-
 // peeringCreate is the body of POST /v1/federation/peerings, at the top level or under "peering". With a token it accepts an
 // invitation, without one it creates one.
 type peeringCreate struct {
@@ -298,6 +280,24 @@ func (h Handler) PutPeeringCA() error {
 		return err
 	}
 	p, index, err := h.services.Peerings.SetCA(h.Context(), h.Actor(), peeringID, body.Bundle)
+	return h.Result(index, err, http.StatusOK, reply.Of("peering", p))
+}
+
+// ReattachPeering confirms the cluster that another organisation has after a restore.
+func (h Handler) ReattachPeering() error {
+	peeringID, err := h.peeringID()
+	if err != nil {
+		return err
+	}
+	var body struct {
+		ClusterID string `json:"cluster_id"`
+		Unseen    bool   `json:"unseen"`
+	}
+	if err := h.DecodeBody(&body); err != nil {
+		return err
+	}
+	p, replayed, index, err := h.services.Peerings.Reattach(h.Context(), h.Actor(), peeringID, body.ClusterID, body.Unseen)
+	h.Replayed(replayed)
 	return h.Result(index, err, http.StatusOK, reply.Of("peering", p))
 }
 

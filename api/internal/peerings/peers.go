@@ -28,6 +28,12 @@ type Peers interface {
 
 var _ Peers = (*directory.Directory)(nil)
 
+// judgedPeer is a peer as responses have it.
+type judgedPeer struct {
+	registry.Peer
+	Verdict *run.Verdict `json:"verdict,omitempty"`
+}
+
 // ListPeers responds with the known peers, and with the addresses that don't respond.
 func (h Handler) ListPeers() error {
 	read, cursor, limit, err := h.Page()
@@ -81,12 +87,6 @@ func (h Handler) GetPeer() error {
 	shown, err := h.shownPeer(p, func() (*registry.Capabilities, error) { return h.capabilities().Capabilities(read) })
 	shown.Namesakes = namesakes
 	return h.Result(h.Index, err, http.StatusOK, reply.Of("peer", judgedPeer{shown, h.peerVerdict(&p)}))
-}
-
-// judgedPeer is a peer as responses have it.
-type judgedPeer struct {
-	registry.Peer
-	Verdict *run.Verdict `json:"verdict,omitempty"`
 }
 
 // peerVerdict returns nil for an organisation that is only introduced.

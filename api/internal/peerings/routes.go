@@ -19,6 +19,20 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+// shownRoute is a route as responses have it, with the stored form that warnings are about.
+type shownRoute struct {
+	placement.Definition
+	stored *placement.Route
+}
+
+// showRoute returns nil for nil.
+func showRoute(stored *placement.Route) *shownRoute {
+	if stored == nil {
+		return nil
+	}
+	return &shownRoute{Definition: *stored.Definition(), stored: stored}
+}
+
 // Routes describes how a tenant's routes are read and written.
 func (h Handler) Routes() request.Resource[placement.Definition, shownRoute] {
 	o := h.services.Routes
@@ -48,23 +62,31 @@ func (h Handler) Routes() request.Resource[placement.Definition, shownRoute] {
 	}
 }
 
-// shownRoute is a route as responses have it, with the stored form that warnings are about.
-type shownRoute struct {
-	placement.Definition
-	stored *placement.Route
-}
-
-// showRoute returns nil for nil.
-func showRoute(stored *placement.Route) *shownRoute {
-	if stored == nil {
-		return nil
-	}
-	return &shownRoute{Definition: *stored.Definition(), stored: stored}
-}
-
 func (h Handler) getRoute(ctx context.Context, read storage.Read, tenantID, routeID string) (*shownRoute, uint64, error) {
 	stored, index, err := h.services.Routes.Get(ctx, read, tenantID, routeID)
 	return showRoute(stored), index, err
+}
+
+func (h Handler) routePlanner() *request.PutPlanner[placement.Definition, shownRoute] {
+	routes := h.services.Routes
+	return &request.PutPlanner[placement.Definition, shownRoute]{
+		Manage:    routes.Manage,
+		Set:       func(d *placement.Definition) string { return d.ManagedBy },
+		ManagedBy: func(v *shownRoute) *string { return &v.ManagedBy },
+		Compare: func(d placement.Definition) (before, after *shownRoute, err error) {
+			route, err := routes.Check(h.Context(), h.Actor(), d)
+			if err != nil {
+				return nil, nil, err
+			}
+
+			if h.plansMissingAgent(route) {
+				h.BodyWarnings = append(h.BodyWarnings, "Agent "+d.Match.AgentID+" not found; the local target can't take its runs.")
+			}
+
+			before, err = request.StoredOrNil(h.Call, d.ID, h.getRoute)
+			return before, showRoute(route), err
+		},
+	}
 }
 
 // ListRoutes responds with one page of the tenant's routes, and the warnings about their protection and offers.
@@ -183,26 +205,4 @@ func (h Handler) ExplainRoute() error {
 		members = append(members, reply.Of("shares", placed.Shares))
 	}
 	return h.Reply(http.StatusOK, members...)
-}
-
-func (h Handler) routePlanner() *request.PutPlanner[placement.Definition, shownRoute] {
-	routes := h.services.Routes
-	return &request.PutPlanner[placement.Definition, shownRoute]{
-		Manage:    routes.Manage,
-		Set:       func(d *placement.Definition) string { return d.ManagedBy },
-		ManagedBy: func(v *shownRoute) *string { return &v.ManagedBy },
-		Compare: func(d placement.Definition) (before, after *shownRoute, err error) {
-			route, err := routes.Check(h.Context(), h.Actor(), d)
-			if err != nil {
-				return nil, nil, err
-			}
-
-			if h.plansMissingAgent(route) {
-				h.BodyWarnings = append(h.BodyWarnings, "Agent "+d.Match.AgentID+" not found; the local target can't take its runs.")
-			}
-
-			before, err = request.StoredOrNil(h.Call, d.ID, h.getRoute)
-			return before, showRoute(route), err
-		},
-	}
 }
