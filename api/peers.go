@@ -170,7 +170,7 @@ func (c *call) callerTenant(p *request.CallingPeer) (string, error) {
 	return "", nil
 }
 
-// ActAs gives the call the rights that the peer has when it calls for its tenant TenantID.
+// ActAs gives the call the rights that the peer has when it calls for its tenant tenantID.
 func (c *call) ActAs(tenantID string) error {
 	c.Peer.TenantID = tenantID
 	auth, err := c.s.authOf(c.Context(), c.Peer, c.route)

@@ -13,7 +13,7 @@ var errRevoked = errors.New("api: stream closed because the client's credential 
 // Recheck returns a function that checks the caller's rights again while a stream is open.
 func (c *call) Recheck() (func(context.Context) error, error) { return c.RecheckScope(c.Route.Scope) }
 
-// RecheckScope is like again, for another scope than the route's.
+// RecheckScope is like Recheck, for another scope than the route's.
 func (c *call) RecheckScope(scope tenancy.Scope) (func(context.Context) error, error) {
 	s, auth, source, route := c.s, c.Auth, c.source(), c.route
 	if p := c.Peer; p != nil {

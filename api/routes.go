@@ -58,7 +58,10 @@ var apiRoutes = []Route{
 	at("GET", "/v1/runs/{run_id}/context", tenancy.RunsRead, runs.Handler.RunContext),
 	at("DELETE", "/v1/conversations/{conversation_id}", tenancy.RunsCreate, runs.Handler.DeleteConversation).members(ownership.Filtered),
 	at("GET", "/v1/calls", tenancy.RunsRead, runs.Handler.ListCalls).members(ownership.Filtered),
-	{Method: "POST", Template: "/v1/runs/{run_id}/calls/{tool_call_id}:resolve", Scope: tenancy.RunsRead, Or: tenancy.ToolsServe, MaxBody: resolveBody, Members: ownership.Run, serve: by(runs.Handler.ResolveCall)},
+	{
+		Method: "POST", Template: "/v1/runs/{run_id}/calls/{tool_call_id}:resolve", Scope: tenancy.RunsRead,
+		Or: tenancy.ToolsServe, MaxBody: resolveBody, Members: ownership.Run, serve: by(runs.Handler.ResolveCall),
+	},
 
 	at("GET", "/v1/agents", tenancy.AgentsRead, runs.Handler.ListAgents).members(ownership.Filtered),
 	at("GET", "/v1/agents/{agent_id}", tenancy.AgentsRead, runs.Handler.GetAgent).members(ownership.Agent),
@@ -83,8 +86,14 @@ var apiRoutes = []Route{
 	at("POST", "/v1/tools:fetch", tenancy.ToolsServe, inDrill(drill.Tools, runs.Handler.FetchCalls)),
 
 	open("GET", "/a2a/{tenant_id}/{agent_id}"+request.CardPath, runs.Handler.PublicCardByPath),
-	{Method: "GET", Template: "/a2a/{agent_id}" + request.CardPath, Scope: tenancy.RunsCreate, Members: ownership.Agent, serve: by(runs.Handler.AgentCard), anonymous: by(runs.Handler.AnonymousCard)},
-	{Method: "POST", Template: "/a2a/{agent_id}", Scope: tenancy.RunsCreate, MaxBody: modelBody, Members: ownership.Agent, wait: byMessage, serve: by(runs.Handler.CallAgent), endpoint: true},
+	{
+		Method: "GET", Template: "/a2a/{agent_id}" + request.CardPath, Scope: tenancy.RunsCreate,
+		Members: ownership.Agent, serve: by(runs.Handler.AgentCard), anonymous: by(runs.Handler.AnonymousCard),
+	},
+	{
+		Method: "POST", Template: "/a2a/{agent_id}", Scope: tenancy.RunsCreate, MaxBody: modelBody,
+		Members: ownership.Agent, wait: byMessage, serve: by(runs.Handler.CallAgent), endpoint: true,
+	},
 	open("GET", "/a2a/{tenant_id}/{agent_id}"+request.WholeVerb+request.CardPath, runs.Handler.PublicCardByPath),
 	{
 		Method: "GET", Template: "/a2a/{agent_id}" + request.WholeVerb + request.CardPath, Scope: tenancy.RunsCreate,
@@ -94,7 +103,10 @@ var apiRoutes = []Route{
 		Method: "POST", Template: "/a2a/{agent_id}" + request.WholeVerb, Scope: tenancy.RunsCreate, MaxBody: modelBody,
 		Members: ownership.Agent, wait: byMessage, serve: by(runs.Handler.CallAgent), endpoint: true,
 	},
-	{Method: "POST", Template: "/mcp", Scope: tenancy.RunsCreate, Members: ownership.Filtered, wait: byMessage, serve: by(runs.Handler.ServeMCP), endpoint: true},
+	{
+		Method: "POST", Template: "/mcp", Scope: tenancy.RunsCreate, Members: ownership.Filtered, wait: byMessage,
+		serve: by(runs.Handler.ServeMCP), endpoint: true,
+	},
 
 	at("GET", "/v1/schedules", tenancy.RunsCreate, list(runs.Handler.Schedules)),
 	at("GET", "/v1/schedules/{schedule_id}", tenancy.RunsCreate, get(runs.Handler.Schedules)),
@@ -106,7 +118,10 @@ var apiRoutes = []Route{
 	at("POST", "/v1/schedules/{schedule_id}:trigger", tenancy.RunsCreate, runs.Handler.TriggerSchedule),
 	open("POST", "/hooks/{tenant_id}/{schedule_id}", runs.Handler.DeliverEvent), // the trigger verifies the sender
 
-	{Method: "POST", Template: "/v1/files", Scope: tenancy.RunsCreate, MaxBody: file.MaxBytes, Members: ownership.Filtered, serve: by(runs.Handler.CreateFile)},
+	{
+		Method: "POST", Template: "/v1/files", Scope: tenancy.RunsCreate, MaxBody: file.MaxBytes,
+		Members: ownership.Filtered, serve: by(runs.Handler.CreateFile),
+	},
 	at("GET", "/v1/files", tenancy.RunsRead, runs.Handler.ListFiles).members(ownership.Filtered),
 	at("GET", "/v1/files/{file_id}", tenancy.RunsRead, runs.Handler.GetFile).members(ownership.File),
 	at("GET", "/v1/files/{file_id}/content", tenancy.RunsRead, runs.Handler.FileContent).members(ownership.File),
@@ -130,11 +145,23 @@ var apiRoutes = []Route{
 
 	invoke("/v1/chat/completions", true, models.Handler.ChatCompletions).members(ownership.Filtered),
 	invoke(request.ResponsesPath, true, models.Handler.CreateResponse).members(ownership.Filtered),
-	{Method: "GET", Template: "/v1/responses/{response_id}", Scope: tenancy.ModelsInvoke, OpenAI: true, Members: ownership.Response, serve: by(models.Handler.GetResponse)},
-	{Method: "DELETE", Template: "/v1/responses/{response_id}", Scope: tenancy.ModelsInvoke, OpenAI: true, Members: ownership.Response, serve: by(models.Handler.DeleteResponse)},
+	{
+		Method: "GET", Template: "/v1/responses/{response_id}", Scope: tenancy.ModelsInvoke, OpenAI: true,
+		Members: ownership.Response, serve: by(models.Handler.GetResponse),
+	},
+	{
+		Method: "DELETE", Template: "/v1/responses/{response_id}", Scope: tenancy.ModelsInvoke, OpenAI: true,
+		Members: ownership.Response, serve: by(models.Handler.DeleteResponse),
+	},
 	invoke("/v1/embeddings", true, models.Handler.Embeddings).members(ownership.Filtered),
-	{Method: "GET", Template: "/v1/models", Scope: tenancy.ModelsList, OpenAI: true, Members: ownership.Filtered, serve: by(models.Handler.ListModels)},
-	{Method: "GET", Template: "/v1/models/{model_id}", Scope: tenancy.ModelsList, OpenAI: true, Members: ownership.Filtered, serve: by(models.Handler.GetModel)},
+	{
+		Method: "GET", Template: "/v1/models", Scope: tenancy.ModelsList, OpenAI: true, Members: ownership.Filtered,
+		serve: by(models.Handler.ListModels),
+	},
+	{
+		Method: "GET", Template: "/v1/models/{model_id}", Scope: tenancy.ModelsList, OpenAI: true,
+		Members: ownership.Filtered, serve: by(models.Handler.GetModel),
+	},
 	invoke("/v1/messages", true, models.Handler.CreateMessage).members(ownership.Filtered),
 	invoke("/v1/messages/count_tokens", true, models.Handler.CountTokens).members(ownership.Filtered).waits(never),
 	invoke("/v1/models:invoke", false, models.Handler.InvokeModel).members(ownership.Filtered),
@@ -159,7 +186,10 @@ var apiRoutes = []Route{
 	at("GET", "/v1/federation/peer/capabilities", tenancy.PeersRead, capabilities.Handler.PeerCapabilities).viewers(),
 
 	at("POST", "/v1/federation/runs:forward", tenancy.RunsForward, runs.Handler.ForwardRun),
-	{Method: "POST", Template: "/v1/federation/events:ingest", Scope: tenancy.EventsIngest, MaxBody: ingestBody, serve: by(federation.Handler.IngestEvents)},
+	{
+		Method: "POST", Template: "/v1/federation/events:ingest", Scope: tenancy.EventsIngest, MaxBody: ingestBody,
+		serve: by(federation.Handler.IngestEvents),
+	},
 	at("GET", "/v1/federation/runs/{run_id}", tenancy.RunsRead, runs.Handler.GetRun),
 	at("GET", "/v1/federation/runs/{run_id}/events", tenancy.EventsRead, runs.Handler.RunEvents),
 	at("POST", "/v1/federation/runs/{run_id}:cancel", tenancy.RunsCancel, runs.Handler.CancelRun).waits(unlessDiskFull),
@@ -174,10 +204,12 @@ var apiRoutes = []Route{
 	at("GET", "/v1/federation/peerings", tenancy.PlatformAdmin, peerings.Handler.ListPeerings).viewers(),
 	at("GET", "/v1/federation/peerings/{peering_id}", tenancy.PlatformAdmin, peerings.Handler.GetPeering).viewers(),
 	at("DELETE", "/v1/federation/peerings/{peering_id}", tenancy.PlatformAdmin, peerings.SetPeering(registry.PeeringRevoked)),
-	at("POST", "/v1/federation/peerings/{peering_id}:suspend", tenancy.PlatformAdmin, peerings.SetPeering(registry.PeeringSuspended)).waits(unlessDiskFull),
+	at("POST", "/v1/federation/peerings/{peering_id}:suspend", tenancy.PlatformAdmin, peerings.SetPeering(registry.PeeringSuspended)).
+		waits(unlessDiskFull),
 	at("POST", "/v1/federation/peerings/{peering_id}:resume", tenancy.PlatformAdmin, peerings.SetPeering(registry.PeeringActive)),
 	at("POST", "/v1/federation/peerings/{peering_id}:reattach", tenancy.PlatformAdmin, peerings.Handler.ReattachPeering),
-	at("POST", "/v1/federation/peerings/{peering_id}:check", tenancy.PlatformAdmin, inDrill(drill.Partners, peerings.Handler.CheckPeering)).waits(ifPossible).viewers(),
+	at("POST", "/v1/federation/peerings/{peering_id}:check", tenancy.PlatformAdmin, inDrill(drill.Partners, peerings.Handler.CheckPeering)).
+		waits(ifPossible).viewers(),
 	at("PUT", "/v1/federation/peerings/{peering_id}/exports", tenancy.PlatformAdmin, peerings.Handler.PutExports),
 	at("PUT", "/v1/federation/peerings/{peering_id}/addresses", tenancy.PlatformAdmin, peerings.Handler.PutAddresses),
 	at("PUT", "/v1/federation/peerings/{peering_id}/ca", tenancy.PlatformAdmin, peerings.Handler.PutPeeringCA),
@@ -201,7 +233,8 @@ var apiRoutes = []Route{
 	at("POST", grantPath+":plan", tenancy.TenantsAdmin, peerings.Handler.PlanGrant).sellers(),
 	at("DELETE", grantPath, tenancy.GrantsWrite, peerings.Handler.DeleteGrant),
 	at("GET", "/v1/federation/catalog", tenancy.AgentsRead, peerings.Handler.ListCatalog).customers().viewers(),
-	at("GET", "/v1/federation/catalog/{organization}/{agent_id}", tenancy.AgentsRead, peerings.Handler.GetCatalogEntry).customers().viewers(),
+	at("GET", "/v1/federation/catalog/{organization}/{agent_id}", tenancy.AgentsRead, peerings.Handler.GetCatalogEntry).
+		customers().viewers(),
 	at("POST", "/v1/federation/catalog/{organization}/{agent_id}:use", tenancy.TenantsAdmin, peerings.Handler.UseOffer).buyers(),
 
 	at("GET", "/v1/federation/routes", tenancy.TenantsAdmin, peerings.Handler.ListRoutes).viewers(),
@@ -270,5 +303,8 @@ var apiRoutes = []Route{
 	platform("PUT", "/v1/admin/tiers/{tier}", models.Handler.PutTier),
 	platform("DELETE", "/v1/admin/tiers/{tier}", models.Handler.DeleteTier),
 	tenantAdmin("GET", "/v1/admin/prices", models.Handler.GetPrices).viewers(),
-	{Method: "PUT", Template: "/v1/admin/prices", Scope: tenancy.PlatformAdmin, Admin: true, MaxBody: pricesBody, serve: by(models.Handler.PutPrices)},
+	{
+		Method: "PUT", Template: "/v1/admin/prices", Scope: tenancy.PlatformAdmin, Admin: true, MaxBody: pricesBody,
+		serve: by(models.Handler.PutPrices),
+	},
 }

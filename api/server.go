@@ -308,7 +308,8 @@ func (s *Server) Handler() http.Handler {
 	return s.browserPages(s.handler(s.public))
 }
 
-// AdminHandler serves the admin listener: the routes for administrators, and those that need no credential.
+// AdminHandler serves the admin listener: the routes for administrators, the routes for viewers,
+// and the routes that need no scope.
 func (s *Server) AdminHandler() http.Handler { return s.handler(s.admin) }
 
 // HTTP returns a server with the timeouts that this API needs: slow request headers time out, long streams don't.

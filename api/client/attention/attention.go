@@ -1,5 +1,5 @@
-// Package attention collects the warnings about a cluster, its models, its backups and its peers, so that
-// the console's overview and "agentos status" show the same ones.
+// Package attention collects the warnings about a cluster, its models, its backups and its peers,
+// so that the console's overview and "agentos status" show the same warnings.
 package attention
 
 import (
@@ -64,7 +64,7 @@ func Read(ctx context.Context, r Reader) *Report {
 		{"peers", r.May("peers:read"), readPeers},
 	}
 
-	report.Ready, _ = r.API.Ready(ctx) // the callers report a node that doesn't answer
+	report.Ready, _ = r.API.Ready(ctx) // the callers report a node that doesn't respond
 	found := make([][]Warning, len(topics))
 	var reading sync.WaitGroup
 	for i, topic := range topics {
@@ -75,7 +75,8 @@ func Read(ctx context.Context, r Reader) *Report {
 		reading.Go(func() {
 			warnings, err := topic.read(ctx, r)
 			if err != nil && !isHidden(err) {
-				warnings = append(warnings, warn(topic.name, "Failed to check the %s: %s", topic.name, fault.Of(err).Message))
+				warnings = append(warnings,
+					warn(topic.name, "Failed to check the %s: %s", topic.name, fault.Of(err).Message))
 			}
 			found[i] = warnings
 		})
@@ -119,8 +120,8 @@ func readBackups(ctx context.Context, r Reader) ([]Warning, error) {
 	return OfBackups(page.Items), nil
 }
 
-// OfBackups returns the warnings about a cluster's backup targets. Those that are paused are among the
-// cluster's own warnings.
+// OfBackups returns the warnings about a cluster's backup targets. Paused targets are reported
+// among the cluster's own warnings.
 func OfBackups(targets []client.BackupTarget) (warnings []Warning) {
 	if len(targets) == 0 {
 		return []Warning{warn("backups", "The cluster has no backup target, so it writes no scheduled backups.")}

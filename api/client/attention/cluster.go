@@ -17,7 +17,8 @@ func (report *Report) readCluster(ctx context.Context, r Reader) (_ []Warning, e
 	return OfCluster(report.Ready, report.Cluster), nil
 }
 
-// OfCluster returns the warnings about a cluster, and about the node that has described it. ready may be nil.
+// OfCluster returns the warnings about a cluster, and about the node that has described the
+// cluster. ready may be nil.
 func OfCluster(ready *client.Readiness, c *client.Cluster) (warnings []Warning) {
 	if ready != nil {
 		for _, name := range slices.Sorted(maps.Keys(ready.Dependencies)) {
@@ -28,7 +29,7 @@ func OfCluster(ready *client.Readiness, c *client.Cluster) (warnings []Warning) 
 	}
 
 	for _, m := range c.Members {
-		if m.Status != "alive" && m.Problem == "" { // otherwise the cluster's warnings name it
+		if m.Status != "alive" && m.Problem == "" { // otherwise the cluster's warnings name the member
 			warnings = append(warnings, fail("cluster", "%s is %s.", m.StackID, m.Status))
 		}
 	}
@@ -50,7 +51,8 @@ func ofUpgrade(c *client.Cluster) []Warning {
 		return []Warning{warn("cluster", "An upgrade is in progress: %s can’t use store version %d yet. %s",
 			behind, u.StoreVersion, finalise)}
 	default:
-		return []Warning{warn("cluster", "All members support store version %d. Rollback is possible until the upgrade is finalised. %s",
+		return []Warning{warn("cluster",
+			"All members support store version %d. Rollback is possible until the upgrade is finalised. %s",
 			u.StoreVersion, finalise)}
 	}
 }

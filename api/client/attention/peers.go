@@ -44,7 +44,8 @@ func readPeers(ctx context.Context, r Reader) ([]Warning, error) {
 	return append(warnings, more...), err
 }
 
-// readNodes returns all known nodes, except those of ended peerings, and the addresses that don't respond.
+// readNodes returns all known nodes, except the nodes of ended peerings, and the addresses that
+// don't respond.
 func readNodes(ctx context.Context, api *client.Client) (nodes []client.KnownPeer, away []client.AwayPeer, err error) {
 	for page, err := range api.Peers().Pages(ctx) {
 		if err != nil {
@@ -53,7 +54,7 @@ func readNodes(ctx context.Context, api *client.Client) (nodes []client.KnownPee
 
 		nodes = append(nodes, page.Items...)
 		if away == nil {
-			_ = page.Beside("unreachable", &away) // the member is optional
+			_ = page.Beside("unreachable", &away) // the field is optional
 		}
 	}
 	return slices.DeleteFunc(nodes, func(n client.KnownPeer) bool { return n.State == "revoked" }), away, nil
@@ -81,23 +82,26 @@ func peerFaults(nodes []client.KnownPeer, away []client.AwayPeer) (faults map[st
 	return faults, len(faults)+len(usable) > 0
 }
 
-// ofNodes returns the conflicts of introduced organisations, and the warnings about single nodes and addresses,
-// except at the peers that have a fault as a whole.
+// ofNodes returns the conflicts of introduced organisations, and the warnings about single nodes
+// and addresses, except at the peers that have a fault as a whole.
 func ofNodes(nodes []client.KnownPeer, away []client.AwayPeer, faults map[string]string) (warnings []Warning) {
 	var named []client.KnownPeer
 	for _, node := range nodes {
 		switch {
 		case node.Card != nil && node.Card.Conflict:
-			warnings = append(warnings, warn("peers", "The introduction of %s has a conflict: %s", node.Organization, node.Reason))
+			warnings = append(warnings,
+				warn("peers", "The introduction of %s has a conflict: %s", node.Organization, node.Reason))
 		case node.Card == nil && peerstate.Faulty(&node) && faults[node.Organization] == "":
 			named = append(named, node)
-			warnings = append(warnings, warn("peers", "The node %s of %s: %s", node.StackID, node.Organization, describeFault(&node)))
+			warnings = append(warnings,
+				warn("peers", "The node %s of %s: %s", node.StackID, node.Organization, describeFault(&node)))
 		}
 	}
 
 	for _, a := range away {
 		if faults[a.Organization] == "" && !peerstate.Listed(named, a) {
-			warnings = append(warnings, warn("peers", "The address %s of %s is unreachable. %s", a.Address, a.Organization, a.Reason))
+			warnings = append(warnings,
+				warn("peers", "The address %s of %s is unreachable. %s", a.Address, a.Organization, a.Reason))
 		}
 	}
 	return warnings
@@ -111,7 +115,8 @@ func describeFault(node *client.KnownPeer) string {
 	return strings.TrimSpace(peerstate.Of(node) + ". " + reason)
 }
 
-// ofTargets returns the warnings about the targets of routes, except at the peers that have a fault of their own.
+// ofTargets returns the warnings about the targets of routes, except at the peers that have a fault
+// of their own.
 func ofTargets(stats []client.RouteStats, faults map[string]string) (warnings []Warning) {
 	for _, route := range stats {
 		for _, t := range route.Targets {
@@ -120,7 +125,8 @@ func ofTargets(stats []client.RouteStats, faults map[string]string) (warnings []
 			}
 
 			state := strings.ReplaceAll(strings.Join(peerstate.TargetStates(&t), ", "), "_", " ")
-			w := fail("peers", "The peer %s, for runs of %s: %s.", t.Organization, cmp.Or(route.AgentID, "any agent"), state)
+			w := fail("peers", "The peer %s, for runs of %s: %s.",
+				t.Organization, cmp.Or(route.AgentID, "any agent"), state)
 			if t.Verdict.Blocks() {
 				w.Text += " " + t.Verdict.Message
 			}
@@ -130,7 +136,8 @@ func ofTargets(stats []client.RouteStats, faults map[string]string) (warnings []
 	return warnings
 }
 
-// readPeerings returns what only a platform administrator sees: requests to pair, and detached peerings.
+// readPeerings returns what only a platform administrator sees: requests to pair, and detached
+// peerings.
 func readPeerings(ctx context.Context, api *client.Client) (warnings []Warning, err error) {
 	var requests []client.PeeringRequest
 	for page, err := range api.Peerings().Pages(ctx) {
@@ -144,12 +151,13 @@ func readPeerings(ctx context.Context, api *client.Client) (warnings []Warning, 
 			}
 		}
 		if requests == nil {
-			_ = page.Beside("requests", &requests) // the member is optional
+			_ = page.Beside("requests", &requests) // the field is optional
 		}
 	}
 
 	for _, r := range requests {
-		warnings = append(warnings, warn("peers", "%s was introduced by %s, and asks to pair with you.", r.Organization, r.Via))
+		warnings = append(warnings,
+			warn("peers", "%s was introduced by %s, and asks to pair with you.", r.Organization, r.Via))
 	}
 	return warnings, nil
 }

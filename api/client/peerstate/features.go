@@ -21,8 +21,8 @@ func CountFeatures(node *client.KnownPeer) string {
 	return fmt.Sprintf("%d of %d", agreed, agreed+len(node.Agreement.Missing))
 }
 
-// WithoutFeature says in a clause what the lack of a feature prevents. It returns "" for other names,
-// such as those of versions and limits.
+// WithoutFeature says in a clause what the lack of a feature prevents. It returns "" for other
+// names, such as the names of versions and limits.
 func WithoutFeature(name string) string {
 	return map[string]string{
 		"tenant_isolation": "the negotiation fails, so the peer gets no runs",

@@ -7,8 +7,8 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-// Health says whether the runs of an offer can be expected to work. It is the code of a verdict that blocks
-// them, or else what the seller reports.
+// Health says whether the runs of an offer can be expected to work. It is the code of a verdict
+// that blocks the runs, or else what the seller reports.
 type Health string
 
 // The values of Health that don't need a verdict, from the best to the worst.
@@ -25,8 +25,8 @@ const Suspended Health = "suspended"
 // EntryHealth returns the health of an entry of the catalog.
 func EntryHealth(e *client.CatalogEntry) Health { return healthOf(!e.Stale, e.Verdict, e.Unavailable) }
 
-// ReportedHealth returns the health of an offer in a node's last report. verdict is that of the route that
-// uses the offer, or nil.
+// ReportedHealth returns the health of an offer in a node's last report. verdict is the verdict of
+// the route that uses the offer, or nil.
 func ReportedHealth(node *client.KnownPeer, o *client.OfferSummary, verdict *client.TargetVerdict) Health {
 	return healthOf(node.Reachable, verdict, o.Unavailable)
 }
@@ -65,8 +65,8 @@ func (h Health) Explain(seller string) string {
 	return seller + " knows of no fault"
 }
 
-// CompareOffers orders the sellers of an agent: by the health that they report, then by the price per run, the prices of
-// tokens and the cap.
+// CompareOffers orders the sellers of an agent: by the health that they report, then by the price
+// per run, the prices of tokens and the cap.
 func CompareOffers(a, b client.CatalogEntry) int {
 	order := []Health{Healthy, HealthUnknown, Unavailable, Unreachable}
 	rank := func(e *client.CatalogEntry) int { return slices.Index(order, healthOf(!e.Stale, nil, e.Unavailable)) }

@@ -108,8 +108,8 @@ func OmittedAgents(node *client.KnownPeer) string {
 	return "list omitted for " + text + ": more than 500 agents"
 }
 
-// UnlistedAgents returns the agents that a node's grants and offers name, although its list of agents
-// lacks them. A grant discloses that list only with certain scopes.
+// UnlistedAgents returns the agents that a node's grants and offers name, although the node's list
+// of agents lacks them. A grant discloses that list only with certain scopes.
 func UnlistedAgents(c *client.Capabilities) (agentIDs []string) {
 	for _, g := range c.Grants {
 		discloses := slices.Contains(g.Scopes, "runs:forward") || slices.Contains(g.Scopes, "agents:read")

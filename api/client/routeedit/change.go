@@ -13,17 +13,17 @@ import (
 // Change names the settings to change. A nil field keeps its setting.
 type Change struct {
 	AgentID, ModelTier, Region, Class *string
-	// Labels and Capabilities are added to those of the match, after ClearLabels and ClearCapabilities
-	// have taken effect.
+	// Labels and Capabilities are added to the labels and capabilities of the match, after
+	// ClearLabels and ClearCapabilities have taken effect.
 	Labels                         map[string]string
 	Capabilities                   []string
 	ClearLabels, ClearCapabilities bool
 
-	// Targets replaces the list of targets. A target that stays keeps its settings, except for a weight
-	// that is given. A new one inherits the ruleset and the class limit, unless it has its own or the
-	// node's defaults protect more.
+	// Targets replaces the list of targets. A target that stays keeps its settings, except for a
+	// weight that is given. A new target inherits the ruleset and the class limit, unless it has
+	// its own settings or the node's defaults protect more.
 	Targets []client.RouteTarget
-	// Weights changes the weights of some targets, and adds those that the route lacks.
+	// Weights changes the weights of some targets, and adds the targets that the route lacks.
 	Weights []client.RouteTarget
 	// Ruleset and MaxClass apply to every target that isn't local.
 	Ruleset, MaxClass *string
@@ -57,8 +57,9 @@ func (c *Change) Apply(stored *client.Route, nodes []client.KnownPeer) (*client.
 	return &route, nil
 }
 
-// Request returns what to put for the result of Apply. It omits the settings that are off and that the
-// change doesn't name. The node keeps those, unless a new peer or a new on_failure needs their defaults.
+// Request returns what to put for the result of Apply. It omits the settings that are off and that
+// the change doesn't name. The node keeps the omitted settings, unless a new peer or a new
+// on_failure needs their defaults.
 func (c *Change) Request(edited *client.Route) client.Route {
 	route := *edited
 	route.Explicit = client.RouteFields{

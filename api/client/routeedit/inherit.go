@@ -25,7 +25,9 @@ func (c *Change) applyTargets(route *client.Route, nodes []client.KnownPeer) err
 		return nil
 	}
 
-	peers := slices.DeleteFunc(slices.Clone(route.Targets), func(t client.RouteTarget) bool { return staysHere(t, nodes) })
+	peers := slices.DeleteFunc(slices.Clone(route.Targets), func(t client.RouteTarget) bool {
+		return staysHere(t, nodes)
+	})
 
 	var targets []client.RouteTarget
 	for _, wanted := range c.wantedTargets(route) {
@@ -59,8 +61,8 @@ func (c *Change) applyTargets(route *client.Route, nodes []client.KnownPeer) err
 
 func hasShare(target client.RouteTarget) bool { return target.Weight == nil || *target.Weight > 0 }
 
-// promoteUnweighted gives the default weight to the targets that the change lists without one. They take
-// over when a change leaves only fallbacks.
+// promoteUnweighted gives the default weight to the targets that the change lists without a weight.
+// These targets take over when a change leaves only fallbacks.
 func (c *Change) promoteUnweighted(targets []client.RouteTarget) {
 	for i := range targets {
 		unweighted := func(wanted client.RouteTarget) bool { return wanted.Weight == nil && names(wanted, targets[i]) }
@@ -98,7 +100,8 @@ func (c *Change) leavesOpen(undecided *UndecidedError) bool {
 	return undecided.Ruleset || undecided.MaxClass
 }
 
-// keep returns the route's targets that wanted names, with its weight if it has one.
+// keep returns the route's targets that wanted names, with the weight of wanted if wanted has a
+// weight.
 func keep(route *client.Route, wanted client.RouteTarget) (kept []client.RouteTarget) {
 	for _, target := range route.Targets {
 		if !names(wanted, target) {
@@ -114,14 +117,17 @@ func keep(route *client.Route, wanted client.RouteTarget) (kept []client.RouteTa
 	return kept
 }
 
-// inherit gives a new target the protections of the route's peers, and returns what they don't decide.
+// inherit gives a new target the protections of the route's peers, and returns what the peers don't
+// decide.
 func inherit(added *client.RouteTarget, route *client.Route, peers []client.RouteTarget) *UndecidedError {
 	inheritOffer(added, peers)
 
 	// A node of an organisation that is a target gets runs already, so the other peers don't matter.
 	known := Index(peers, client.RouteTarget{Organization: added.Organization}) >= 0
 	if known {
-		related := slices.DeleteFunc(slices.Clone(peers), func(t client.RouteTarget) bool { return !overlap(t, *added) })
+		related := slices.DeleteFunc(slices.Clone(peers), func(t client.RouteTarget) bool {
+			return !overlap(t, *added)
+		})
 		if len(related) > 0 {
 			peers = related
 		}
@@ -178,8 +184,8 @@ func rulesetsOf(route *client.Route, targets []client.RouteTarget) (rulesets []s
 	return rulesets
 }
 
-// uncovered finds the targets that stay, but lose a protection that another target gave them. If several
-// targets lead to one node, the lowest limit and the first ruleset apply to it.
+// uncovered finds the targets that stay, but lose a protection that another target gave them. If
+// several targets lead to one node, the lowest limit and the first ruleset apply to that node.
 func uncovered(route *client.Route, peers, targets []client.RouteTarget) (found []*UndecidedError) {
 	for i, staying := range peers {
 		position := Index(targets, staying)

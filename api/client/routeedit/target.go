@@ -60,7 +60,8 @@ func names(wanted, target client.RouteTarget) bool {
 // overlap reports whether two targets that aren't local may lead to the same node.
 func overlap(a, b client.RouteTarget) bool {
 	compatible := func(x, y string) bool { return x == "" || y == "" || x == y }
-	return a.SellerTenantID == b.SellerTenantID && compatible(a.Organization, b.Organization) && compatible(a.StackID, b.StackID)
+	return a.SellerTenantID == b.SellerTenantID &&
+		compatible(a.Organization, b.Organization) && compatible(a.StackID, b.StackID)
 }
 
 // staysHere reports whether a target is this cluster or one of its members.
@@ -71,7 +72,8 @@ func staysHere(target client.RouteTarget, nodes []client.KnownPeer) bool {
 	})
 }
 
-// StaysInOrganization reports whether a target is this cluster, one of its members, or their organisation.
+// StaysInOrganization reports whether a target is this cluster, one of its members, or their
+// organisation.
 func StaysInOrganization(target client.RouteTarget, nodes []client.KnownPeer) bool {
 	return staysHere(target, nodes) || slices.ContainsFunc(nodes, func(node client.KnownPeer) bool {
 		return node.Source == "member" && target.Organization != "" && node.Organization == target.Organization

@@ -14,8 +14,9 @@ import (
 	"github.com/nexixai/agentos/tenancy/audit"
 )
 
-// auditChain returns the tenant whose audit chain is requested; "" means the platform's own. A tenant's admin may only read the
-// own tenant's chain. With the scope platform:read, the name platform always means the platform's chain, even if an old tenant is called so.
+// auditChain returns the tenant whose audit chain is requested; "" means the platform's own chain.
+// A tenant's administrator may only read that tenant's chain. With the scope platform:read, the
+// name platform always means the platform's chain, even if an old tenant has that name.
 func (h Handler) auditChain() (string, error) {
 	want, named := h.Query.Get("tenant_id"), h.Query.Has("tenant_id")
 	switch {
@@ -27,6 +28,7 @@ func (h Handler) auditChain() (string, error) {
 	return want, cmp.Or(request.ValidID("tenant_id", want), h.Auth.Views(want))
 }
 
+// ListAudit responds with one page of an audit log, and with the head of its chain.
 func (h Handler) ListAudit() error {
 	chain, err := h.auditChain()
 	if err != nil {
@@ -50,7 +52,9 @@ func (h Handler) ListAudit() error {
 	if f.To, err = h.Time("to"); err != nil {
 		return err
 	}
-	filter := strings.Join([]string{h.Query.Get("action"), h.Query.Get("from"), h.Query.Get("to"), h.Query.Get("order")}, "\n")
+	filter := strings.Join([]string{
+		h.Query.Get("action"), h.Query.Get("from"), h.Query.Get("to"), h.Query.Get("order"),
+	}, "\n")
 	if f.Principal != "" { // without a principal, a cursor's filter has four parts
 		filter += "\n" + f.Principal
 	}
@@ -84,20 +88,22 @@ func (h Handler) ListAudit() error {
 		cursor = tenancy.Cursor(chain, "audit", filter, strconv.FormatUint(next, 10))
 	}
 	cas := h.services.AuditRetention.Authorities()
-	members := []reply.Field{reply.List("records", records), reply.Cursor(cursor), reply.Of("head", head), reply.Of("ca_fingerprint", cas[0])}
+	fields := []reply.Field{
+		reply.List("records", records), reply.Cursor(cursor), reply.Of("head", head), reply.Of("ca_fingerprint", cas[0]),
+	}
 	if len(cas) > 1 {
-		members = append(members, reply.Of("former_ca_fingerprints", cas[1:]))
+		fields = append(fields, reply.Of("former_ca_fingerprints", cas[1:]))
 	}
 	if f.Omitted != nil {
 		hideDetails(records)
-		members = append(members, reply.Of("omitted_actions", f.Omitted))
-		members = append(members, reply.Warnings([]string{omissionWarning}))
+		fields = append(fields, reply.Of("omitted_actions", f.Omitted))
+		fields = append(fields, reply.Warnings([]string{omissionWarning}))
 	}
-	return h.Reply(http.StatusOK, members...)
+	return h.Reply(http.StatusOK, fields...)
 }
 
-// trustDomainsOf returns the trust domains of all peerings with an organisation, including revoked ones. The
-// name itself is among them, so that a trust domain selects its records too.
+// trustDomainsOf returns the trust domains of all peerings with an organisation, including revoked
+// peerings. The name itself is in the result, so that a trust domain selects its records too.
 func (h Handler) trustDomainsOf(read storage.Read, organization string) ([]string, error) {
 	if organization == "" {
 		return nil, nil
@@ -124,6 +130,7 @@ func (h Handler) trustDomainsOf(read storage.Read, organization string) ([]strin
 	}
 }
 
+// GetAuditRetention responds with how long the records of an audit log are kept.
 func (h Handler) GetAuditRetention() error {
 	chain, err := h.auditChain()
 	if err != nil {
@@ -137,6 +144,7 @@ func (h Handler) GetAuditRetention() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("audit_retention", p))
 }
 
+// PutAuditRetention sets how long the records of an audit log are kept.
 func (h Handler) PutAuditRetention() error {
 	chain, err := h.auditChain()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // omissionWarning accompanies a tenant's audit log that a viewer reads.
-const omissionWarning = "The records of memory and files, and some details, are omitted, because they name what the tenant has stored. " +
-	"Only an administrator can read or verify the whole log."
+const omissionWarning = "The records of memory and files, and some details, are omitted, " +
+	"because they name what the tenant has stored. Only an administrator can read or verify the whole log."
 
 // omittedActions returns the prefixes of the actions that the caller may not read in an audit chain.
 func (h Handler) omittedActions(chain string) []string {
@@ -22,9 +22,12 @@ func (h Handler) omittedActions(chain string) []string {
 }
 
 // hideDetails removes what a viewer may not read from the records of a tenant's audit log. Only the
-// listed kinds of action keep details: others have a webhook's URL, or an error that quotes an input.
+// listed kinds of action keep details: other kinds have a webhook's URL, or an error that quotes an
+// input.
 func hideDetails(records []audit.Record) {
-	shown := []string{"audit", "backend", "budget", "call", "http", "key", "offer", "policy", "route", "run", "tenant", "tier"}
+	shown := []string{
+		"audit", "backend", "budget", "call", "http", "key", "offer", "policy", "route", "run", "tenant", "tier",
+	}
 
 	for i := range records {
 		r := &records[i]

@@ -12,10 +12,13 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+// ListBackupTargets responds with the cluster's backup targets.
 func (h Handler) ListBackupTargets() error {
-	return request.ListAll(h.Call, "backup_targets", h.services.Backups.List, func(t backup.Target) string { return t.Name })
+	return request.ListAll(h.Call, "backup_targets", h.services.Backups.List,
+		func(t backup.Target) string { return t.Name })
 }
 
+// GetBackupTarget responds with one backup target.
 func (h Handler) GetBackupTarget() error {
 	name, read, err := h.ReadOne("name")
 	if err != nil {
@@ -29,6 +32,7 @@ func (h Handler) GetBackupTarget() error {
 	return h.Result(index, nil, http.StatusOK, reply.Of("backup_target", t))
 }
 
+// PutBackupTarget creates or updates a backup target, and warns if its first backup fails.
 func (h Handler) PutBackupTarget() error {
 	name, err := h.PathID("name")
 	if err != nil {
@@ -67,7 +71,8 @@ type backupRetention struct {
 	KeepDays int                 `json:"keep_days"`
 }
 
-// completeBackupTarget decodes the target that was sent, with the stored retention if it omits that.
+// completeBackupTarget decodes the target that was sent, with the stored retention if the target
+// omits its retention.
 func (h Handler) completeBackupTarget(name string, sent json.RawMessage) (t backup.Target, err error) {
 	stored, _, err := h.services.Backups.Get(h.Context(), request.Latest(), name)
 	switch {
@@ -96,9 +101,10 @@ func (h Handler) completeBackupTarget(name string, sent json.RawMessage) (t back
 	return t, err
 }
 
+// DeleteBackupTarget deletes the backup target that the path names.
 func (h Handler) DeleteBackupTarget() error { return h.DeleteOne("name", h.services.Backups.Delete) }
 
-// RunBackupTarget asks for a backup now, and doesn't wait for it.
+// RunBackupTarget asks for a backup now, and doesn't wait for the backup.
 func (h Handler) RunBackupTarget() error {
 	name, err := h.PathID("name")
 	if err != nil {

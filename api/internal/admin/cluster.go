@@ -34,10 +34,11 @@ func (h Handler) replyCluster(replayed bool, index uint64, err error) error {
 	if err != nil {
 		return err
 	}
-	return h.Result(index, nil, h.Replayed(replayed), reply.Of("cluster", h.services.Cluster.Describe(h.Context(), false)))
+	return h.Result(index, nil, h.Replayed(replayed),
+		reply.Of("cluster", h.services.Cluster.Describe(h.Context(), false)))
 }
 
-// CreateJoinToken creates a token that lets nodes join; it is only returned once.
+// CreateJoinToken creates a token that lets nodes join. The token is only returned once.
 func (h Handler) CreateJoinToken() error {
 	var in struct {
 		TTLSeconds int64 `json:"ttl_seconds"`
@@ -90,7 +91,7 @@ func (h Handler) RotateCA() error {
 	return h.replyCluster(h.services.Cluster.RotateCA(h.Context(), h.Actor(), in.Force))
 }
 
-// RetireCA ends the trust in the former CA, whether all have followed or not.
+// RetireCA ends the trust in the former CA, whether all members and peers have followed or not.
 func (h Handler) RetireCA() error {
 	return h.replyCluster(h.services.Cluster.RetireCA(h.Context(), h.Actor()))
 }
@@ -100,8 +101,9 @@ func (h Handler) FinalizeUpgrade() error {
 	return h.replyCluster(h.services.Cluster.Finalize(h.Context(), h.Actor()))
 }
 
-// StreamBackup streams a copy of the store. A truncated response has fewer bytes than its Content-Length says. Only one copy can be in
-// progress at a time, including those for lagging members, so a client that stops reading is disconnected.
+// StreamBackup streams a copy of the store. A truncated response has fewer bytes than its
+// Content-Length says. Only one copy can be in progress at a time, including the copies for lagging
+// members, so a client that stops reading is disconnected.
 func (h Handler) StreamBackup() error {
 	var request backup.Request
 	if allowed, err := h.Flag("allow_incomplete"); err != nil {
@@ -133,7 +135,8 @@ func SetMember(state registry.MemberState) func(Handler) error {
 			return err
 		}
 		m, replayed, index, err := h.services.Cluster.SetState(h.Context(), h.Actor(), stackID, state)
-		if h.Replayed(replayed); state == registry.Removed {
+		h.Replayed(replayed)
+		if state == registry.Removed {
 			return h.NoContent(index, err)
 		}
 		return h.Result(index, err, http.StatusOK, reply.Of("member", m))

@@ -11,8 +11,9 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// ExportTenant streams what a tenant has: one JSON object a line, whose only member says what it is. The last line has the head of the audit log, so a
-// copy without it broke off. What went wrong is then in a last line with an error, because the status was sent long before.
+// ExportTenant streams a tenant's data as one JSON object per line. The only field of each object
+// says what the object is. The last line has the head of the audit log, so a copy without the head
+// is truncated. The last line then has the error, because the status was sent long before.
 func (h Handler) ExportTenant() error {
 	tenantID, err := h.administered()
 	if err != nil {
@@ -23,7 +24,9 @@ func (h Handler) ExportTenant() error {
 		return err
 	}
 	read := storage.Read{MinIndex: index}
-	err = h.services.Store.View(h.Context(), read, func(s storage.Snapshot) error { return tenancy.NotDeleting(s, tenantID) })
+	err = h.services.Store.View(h.Context(), read, func(s storage.Snapshot) error {
+		return tenancy.NotDeleting(s, tenantID)
+	})
 	if err != nil {
 		return err
 	}
@@ -35,7 +38,8 @@ func (h Handler) ExportTenant() error {
 	out := bufio.NewWriter(h.NewStreamWriter())
 	if err = h.services.Tenants.Export(h.Context(), read, tenantID, out); err != nil {
 		body, _ := reply.ErrorOf(err, false)
-		_ = json.NewEncoder(out).Encode(map[string]any{"error": body}) // a client that misses it also misses the head
+		// A client that misses this line also misses the head.
+		_ = json.NewEncoder(out).Encode(map[string]any{"error": body})
 	}
 	return cmp.Or(err, out.Flush())
 }

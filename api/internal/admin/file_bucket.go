@@ -12,6 +12,7 @@ import (
 
 const maxGraceSeconds = 365 * 24 * 60 * 60
 
+// GetFileBucket responds with the settings and the status of the bucket for files.
 func (h Handler) GetFileBucket() error {
 	read, err := h.ReadOptions()
 	if err != nil {
@@ -20,6 +21,7 @@ func (h Handler) GetFileBucket() error {
 	return h.replyFileBucket(read, http.StatusOK)
 }
 
+// PutFileBucket creates or updates the settings of the bucket for files.
 func (h Handler) PutFileBucket() error {
 	var v struct {
 		S3           *backup.S3 `json:"s3"`
@@ -34,7 +36,8 @@ func (h Handler) PutFileBucket() error {
 	var grace time.Duration
 	if n := v.GraceSeconds; n != nil {
 		if *n < 1 || *n > maxGraceSeconds {
-			return fault.Invalid("file_bucket.grace_period_seconds", "grace_period_seconds must be from 1 to %d.", maxGraceSeconds)
+			return fault.Invalid("file_bucket.grace_period_seconds",
+				"grace_period_seconds must be from 1 to %d.", maxGraceSeconds)
 		}
 		grace = time.Duration(*n) * time.Second
 	}
@@ -45,6 +48,8 @@ func (h Handler) PutFileBucket() error {
 	return h.replyFileBucket(storage.Read{MinIndex: index}, reply.Created(isNew))
 }
 
+// DeleteFileBucket removes the settings of the bucket for files, unless the bucket still holds
+// files.
 func (h Handler) DeleteFileBucket() error {
 	abandon, err := h.Flag("abandon")
 	if err != nil {
@@ -53,6 +58,7 @@ func (h Handler) DeleteFileBucket() error {
 	return h.NoContent(h.services.FileBucket.Delete(h.Context(), h.Actor(), abandon))
 }
 
+// PruneFileBucket removes the objects of some files that were deleted at least the given time ago.
 func (h Handler) PruneFileBucket() error {
 	var body struct {
 		Seconds *int64 `json:"older_than_seconds"`
@@ -72,6 +78,7 @@ func (h Handler) PruneFileBucket() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("file_bucket", v))
 }
 
+// MoveFiles moves some files from the store to the bucket, and responds with the bucket's status.
 func (h Handler) MoveFiles() error {
 	if err := h.services.Files.Move(h.Context()); err != nil {
 		return err

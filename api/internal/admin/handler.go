@@ -52,13 +52,14 @@ type Services struct {
 	RunQueries *query.Service
 	Schedules  *schedule.Service
 
-	// Recover, Rekey and Secrets are those of api.Options. Each may be nil.
+	// Recover, Rekey and Secrets are the functions of the same names in api.Options. Each function
+	// may be nil.
 	Recover func(ctx context.Context, correlationID string, revokeOthers bool) (*tenancy.Recovered, uint64, error)
 	Rekey   func(ctx context.Context, correlationID string, r cluster.RekeyRequest) (*cluster.RekeyResponse, error)
 	Secrets func(ctx context.Context, r storage.Read) ([]secret.Listed, uint64, error)
 	// BackendWarnings returns a warning for each model backend that is unhealthy.
 	BackendWarnings func(*request.Call) []string
-	// Warnings returns what finds the warnings that several packages of handlers share.
+	// Warnings returns the finder of the warnings that several packages of handlers share.
 	Warnings func(*request.Call) warnings.Finder
 }
 
@@ -71,18 +72,32 @@ type Tenants interface {
 	DeleteTenant(ctx context.Context, by tenancy.Actor, tenantID string) (*tenancy.Deletion, uint64, error)
 	RecordExport(ctx context.Context, by tenancy.Actor, tenantID string) (uint64, error)
 	Export(ctx context.Context, r storage.Read, tenantID string, w io.Writer) error
-	ListDeletions(ctx context.Context, r storage.Read, cursor string, limit int) (list []tenancy.Deletion, next string, index uint64, err error)
+	ListDeletions(
+		ctx context.Context, r storage.Read, cursor string, limit int,
+	) (list []tenancy.Deletion, next string, index uint64, err error)
 	CreateTenant(ctx context.Context, by tenancy.Actor, c tenancy.TenantCreate) (*tenancy.Tenant, bool, uint64, error)
-	UpdateTenant(ctx context.Context, by tenancy.Actor, tenantID string, u tenancy.TenantUpdate) (*tenancy.Tenant, uint64, error)
+	UpdateTenant(
+		ctx context.Context, by tenancy.Actor, tenantID string, u tenancy.TenantUpdate,
+	) (*tenancy.Tenant, uint64, error)
 	PutQuotas(ctx context.Context, by tenancy.Actor, tenantID string, q tenancy.Quotas) (*tenancy.Tenant, uint64, error)
-	SetTenantStatus(ctx context.Context, by tenancy.Actor, tenantID string, s tenancy.TenantStatus) (*tenancy.Tenant, bool, uint64, error)
-	IssueKey(ctx context.Context, by tenancy.Actor, tenantID string, c tenancy.KeyCreate) (*tenancy.IssuedKey, bool, uint64, error)
-	RotateKey(ctx context.Context, by tenancy.Actor, tenantID, keyID string, overlap time.Duration) (*tenancy.IssuedKey, bool, uint64, error)
+	SetTenantStatus(
+		ctx context.Context, by tenancy.Actor, tenantID string, s tenancy.TenantStatus,
+	) (*tenancy.Tenant, bool, uint64, error)
+	IssueKey(
+		ctx context.Context, by tenancy.Actor, tenantID string, c tenancy.KeyCreate,
+	) (*tenancy.IssuedKey, bool, uint64, error)
+	RotateKey(
+		ctx context.Context, by tenancy.Actor, tenantID, keyID string, overlap time.Duration,
+	) (*tenancy.IssuedKey, bool, uint64, error)
 	RevokeKey(ctx context.Context, by tenancy.Actor, tenantID, keyID string) (uint64, error)
 	GetKey(ctx context.Context, r storage.Read, tenantID, keyID string) (*tenancy.Key, error)
 	Renew(ctx context.Context, auth tenancy.Auth) (tenancy.Auth, error)
-	ListKeysOf(ctx context.Context, r storage.Read, tenantID, principalID, cursor string, limit int) ([]tenancy.Key, string, uint64, error)
-	ListKeys(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]tenancy.Key, string, uint64, error)
+	ListKeysOf(
+		ctx context.Context, r storage.Read, tenantID, principalID, cursor string, limit int,
+	) ([]tenancy.Key, string, uint64, error)
+	ListKeys(
+		ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+	) ([]tenancy.Key, string, uint64, error)
 }
 
 // Cluster manages the membership of this node's cluster.
@@ -90,7 +105,9 @@ type Cluster interface {
 	Describe(ctx context.Context, brief bool) *cluster.Description
 	CreateToken(ctx context.Context, by tenancy.Actor, ttl time.Duration, uses int) (*cluster.Token, bool, uint64, error)
 	Transfer(ctx context.Context, by tenancy.Actor, to string) (bool, uint64, error)
-	SetState(ctx context.Context, by tenancy.Actor, stackID string, state registry.MemberState) (*registry.Member, bool, uint64, error)
+	SetState(
+		ctx context.Context, by tenancy.Actor, stackID string, state registry.MemberState,
+	) (*registry.Member, bool, uint64, error)
 	RotateGossip(ctx context.Context, by tenancy.Actor) (replayed bool, err error)
 	Finalize(ctx context.Context, by tenancy.Actor) (replayed bool, index uint64, err error)
 	RotateCA(ctx context.Context, by tenancy.Actor, force bool) (replayed bool, index uint64, err error)

@@ -16,7 +16,8 @@ func (h Handler) Issuers() request.Resource[oidc.Issuer, oidc.Issuer] {
 	return request.Resource[oidc.Issuer, oidc.Issuer]{
 		Noun: "issuer", Plural: "issuers", Param: "issuer_id", Get: s.Get, Put: s.Put, Delete: s.Delete,
 		Updated: func(v *oidc.Issuer) time.Time { return v.UpdatedAt },
-		Owner:   func(i *oidc.Issuer) (id, tenantID *string) { return &i.ID, new(string) }, // they belong to the cluster
+		// Issuers belong to the cluster, so they have no tenant.
+		Owner: func(i *oidc.Issuer) (id, tenantID *string) { return &i.ID, new(string) },
 		Warnings: func(i *oidc.Issuer) []string {
 			out := s.Warnings(h.Context(), i)
 			for _, r := range i.Rules {
@@ -29,6 +30,7 @@ func (h Handler) Issuers() request.Resource[oidc.Issuer, oidc.Issuer] {
 	}
 }
 
+// ListIssuers responds with the issuers whose tokens the cluster accepts.
 func (h Handler) ListIssuers() error {
 	return request.ListAll(h.Call, "issuers", h.services.Issuers.List, func(i oidc.Issuer) string { return i.ID })
 }

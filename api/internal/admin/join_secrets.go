@@ -20,9 +20,11 @@ func (h Handler) CreateJoinSecret() error {
 
 // ListJoinSecrets lists the secrets without their texts.
 func (h Handler) ListJoinSecrets() error {
-	return request.ListAll(h.Call, "join_secrets", h.services.Cluster.Secrets, func(s cluster.Secret) string { return s.ID })
+	return request.ListAll(h.Call, "join_secrets", h.services.Cluster.Secrets,
+		func(s cluster.Secret) string { return s.ID })
 }
 
+// RevokeJoinSecret revokes a join secret, so that no further node can join with it.
 func (h Handler) RevokeJoinSecret() error {
 	return h.DeleteOne("secret_id", h.services.Cluster.RevokeSecret)
 }

@@ -65,11 +65,13 @@ func (h Handler) revocationWarnings(key *tenancy.Key) ([]string, error) {
 			texts = append(texts, fmt.Sprintf(format, key.PrincipalID, strings.Join(ids, ", ")))
 		}
 	}
-	warn("These schedules and triggers run as %s, and will stop: %s. Put them again to take them over, or delete them.", schedules)
+	warn("These schedules and triggers run as %s, and will stop: %s. "+
+		"Put them again to take them over, or delete them.", schedules)
 	warn("These unfinished runs of %s will fail instead of continuing after a wait: %s.", runs)
-	warn("%s has no key left, but has issued or rotated these keys, which stay valid: %s. Revoke or rotate them.", issued)
-	warn("%s has no platform administrator's key left, but has issued or rotated these keys of other tenants, which "+
-		"stay valid: %s. Revoke or rotate them.", issuedElsewhere)
+	warn("%s has no key left, but has issued or rotated these keys, which stay valid: %s. "+
+		"Revoke or rotate them.", issued)
+	warn("%s has no platform administrator's key left, but has issued or rotated these keys of other tenants, "+
+		"which stay valid: %s. Revoke or rotate them.", issuedElsewhere)
 	return texts, nil
 }
 
@@ -80,8 +82,8 @@ func appendPrefixed(list []string, prefix string, ids []string) []string {
 	return list
 }
 
-// tenantsReachedBy returns the tenants in which a key may have started work: its own, or all if it can
-// act for others.
+// tenantsReachedBy returns the tenants in which a key may have started work: the key's own tenant,
+// or all tenants if the key can act for other tenants.
 func (h Handler) tenantsReachedBy(key *tenancy.Key) (tenantIDs []string, err error) {
 	actsForOthers := key.PrincipalType == tenancy.Service && slices.Contains(key.Scopes, tenancy.PlatformAdmin)
 	if !actsForOthers {
@@ -98,7 +100,8 @@ func (h Handler) allTenantIDs() (tenantIDs []string, err error) {
 	return tenantIDs, err
 }
 
-// runsWithoutRights returns the principal's newest unfinished runs that no key or sign-in rule sustains.
+// runsWithoutRights returns the principal's newest unfinished runs that no key or sign-in rule
+// sustains.
 func (h Handler) runsWithoutRights(tenantID, principalID string) (runIDs []string, err error) {
 	unfinished, err := h.services.RunQueries.Unfinished(h.Context(), tenantID, principalID, maxNamed+1)
 	if err != nil {
@@ -119,8 +122,8 @@ func (h Handler) runsWithoutRights(tenantID, principalID string) (runIDs []strin
 	return runIDs, nil
 }
 
-// keysLeftBehind returns the valid keys that the principal of a revoked key has issued or rotated, unless
-// it still has a valid key of its own.
+// keysLeftBehind returns the valid keys that the principal of a revoked key has issued or rotated,
+// unless the principal still has a valid key of its own.
 func (h Handler) keysLeftBehind(revoked *tenancy.Key) (names []string, err error) {
 	keys, err := h.validKeysOf(revoked.TenantID, revoked.PrincipalID)
 	for _, k := range keys {
@@ -132,8 +135,9 @@ func (h Handler) keysLeftBehind(revoked *tenancy.Key) (names []string, err error
 	return names, err
 }
 
-// keysLeftElsewhere returns the valid keys that a platform administrator has issued or rotated in other
-// tenants, once their last such key is revoked. Only another platform administrator can revoke that key.
+// keysLeftElsewhere returns the valid keys that a platform administrator has issued or rotated in
+// other tenants, once the administrator's last key with the scope platform:admin is revoked. Only
+// another platform administrator can revoke that key.
 func (h Handler) keysLeftElsewhere(revoked *tenancy.Key) (names []string, err error) {
 	administers := func(k tenancy.Key) bool {
 		return k.PrincipalID == revoked.PrincipalID && slices.Contains(k.Scopes, tenancy.PlatformAdmin)
@@ -173,7 +177,8 @@ func (h Handler) keysLeftElsewhere(revoked *tenancy.Key) (names []string, err er
 // validKeysOf returns a tenant's unexpired keys that a principal owns, has issued or has rotated.
 func (h Handler) validKeysOf(tenantID, principalID string) (valid []tenancy.Key, err error) {
 	for cursor := ""; ; {
-		keys, next, _, err := h.services.Tenants.ListKeysOf(h.Context(), storage.Read{}, tenantID, principalID, cursor, 0)
+		keys, next, _, err := h.services.Tenants.ListKeysOf(
+			h.Context(), storage.Read{}, tenantID, principalID, cursor, 0)
 		for _, k := range keys {
 			if k.ExpiresAt == nil || k.ExpiresAt.After(time.Now()) {
 				valid = append(valid, k)
@@ -196,13 +201,15 @@ func (h Handler) keyAgentWarnings(tenantID string, agentIDs []string) (found []s
 		}
 
 		if routes, err := h.services.Routes.ForAgents(h.Context(), tenantID); err == nil && routes[agentID] == nil {
-			found = append(found, "There is no agent "+agentID+"; the key can't run this agent until the agent is created.")
+			found = append(found,
+				"There is no agent "+agentID+"; the key can't run this agent until the agent is created.")
 		}
 	}
 	return found
 }
 
-// sharedMemoryWarnings warns if members who may run these agents could read each other's data.
+// sharedMemoryWarnings warns if tenant members who may run these agents could read each other's
+// data.
 func (h Handler) sharedMemoryWarnings(tenantID string, agentIDs []string) []string {
 	if len(agentIDs) == 0 {
 		return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+// IssueKey creates an API key in a tenant. The key's secret is only returned once.
 func (h Handler) IssueKey() error {
 	tenantID, err := h.administered()
 	if err != nil {
@@ -23,24 +24,29 @@ func (h Handler) IssueKey() error {
 	if err != nil {
 		return err
 	}
-	warned := reply.Warnings(append(h.sharedMemoryWarnings(tenantID, k.AgentIDs), h.keyAgentWarnings(tenantID, k.AgentIDs)...))
-	return h.Result(index, nil, h.Posted(replayed), reply.Of("key", k), warned)
+	found := append(h.sharedMemoryWarnings(tenantID, k.AgentIDs), h.keyAgentWarnings(tenantID, k.AgentIDs)...)
+	return h.Result(index, nil, h.Posted(replayed), reply.Of("key", k), reply.Warnings(found))
 }
 
+// ListKeys responds with one page of a tenant's keys, optionally only for one principal.
 func (h Handler) ListKeys() error {
 	tenantID, err := h.viewed()
 	if err != nil {
 		return err
 	}
 	principalID := h.Query.Get("principal_id")
-	return request.ListPage(h.Call, "keys", func(ctx context.Context, r storage.Read, _, cursor string, limit int) ([]tenancy.Key, string, uint64, error) {
+	list := func(
+		ctx context.Context, r storage.Read, _, cursor string, limit int,
+	) ([]tenancy.Key, string, uint64, error) {
 		if principalID != "" {
 			return h.services.Tenants.ListKeysOf(ctx, r, tenantID, principalID, cursor, limit)
 		}
 		return h.services.Tenants.ListKeys(ctx, r, tenantID, cursor, limit)
-	})
+	}
+	return request.ListPage(h.Call, "keys", list)
 }
 
+// RotateKey gives a key a new secret. The former secret stays valid during the requested overlap.
 func (h Handler) RotateKey() error {
 	tenantID, err := h.administered()
 	if err != nil {
@@ -64,6 +70,7 @@ func (h Handler) RotateKey() error {
 	return h.Result(index, err, h.Replayed(replayed), reply.Of("key", k))
 }
 
+// RevokeKey revokes a key. On request, it responds with warnings about the work that will stop.
 func (h Handler) RevokeKey() error {
 	tenantID, err := h.administered()
 	if err != nil {

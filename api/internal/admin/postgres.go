@@ -10,7 +10,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// RetryPostgresCopy has the runs that the database refused copied again.
+// RetryPostgresCopy asks for another attempt to copy the runs that the database refused.
 func (h Handler) RetryPostgresCopy() error { return h.resolveRefusals(feed.Resolution{}) }
 
 // ReleasePostgresCopy lets retention delete runs that the database lacks.
@@ -51,7 +51,8 @@ func (h Handler) resolveRefusals(r feed.Resolution) error {
 // copyRemainsWarnings says that a deletion doesn't reach the database, if the cluster has a database.
 func (h Handler) copyRemainsWarnings() []string {
 	var connected bool
-	_ = h.services.Store.View(h.Context(), storage.Read{}, func(r storage.Snapshot) (err error) { // a warning is no reason to fail
+	// The error is ignored, because a warning is no reason to fail.
+	_ = h.services.Store.View(h.Context(), storage.Read{}, func(r storage.Snapshot) (err error) {
 		connected, err = h.services.Feed.HasArchive(r)
 		return err
 	})

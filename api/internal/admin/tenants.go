@@ -14,7 +14,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// administered returns the tenant that the path names, if the caller may administer it; any other is reported as not found.
+// administered returns the tenant that the path names, if the caller may administer that tenant.
+// Any other tenant is reported as not found.
 func (h Handler) administered() (string, error) {
 	tenantID, err := h.PathID("id")
 	if err != nil {
@@ -23,7 +24,7 @@ func (h Handler) administered() (string, error) {
 	return tenantID, h.Auth.Administers(tenantID)
 }
 
-// viewed is administered for an operation that only reads.
+// viewed is like administered, for an operation that only reads.
 func (h Handler) viewed() (string, error) {
 	tenantID, err := h.PathID("id")
 	if err != nil {
@@ -32,6 +33,7 @@ func (h Handler) viewed() (string, error) {
 	return tenantID, h.Auth.Views(tenantID)
 }
 
+// CreateTenant creates the tenant that the body describes.
 func (h Handler) CreateTenant() error {
 	var create tenancy.TenantCreate
 	if err := h.DecodeObject("tenant_create", &create); err != nil {
@@ -41,10 +43,14 @@ func (h Handler) CreateTenant() error {
 	return h.Result(index, err, h.Posted(replayed), reply.Of("tenant", t))
 }
 
+// ListTenants responds with one page of the cluster's tenants.
 func (h Handler) ListTenants() error {
-	return request.ListPage(h.Call, "tenants", func(ctx context.Context, r storage.Read, _, cursor string, limit int) ([]tenancy.Tenant, string, uint64, error) {
+	list := func(
+		ctx context.Context, r storage.Read, _, cursor string, limit int,
+	) ([]tenancy.Tenant, string, uint64, error) {
 		return h.services.Tenants.ListTenants(ctx, r, cursor, limit)
-	})
+	}
+	return request.ListPage(h.Call, "tenants", list)
 }
 
 func (h Handler) readTenant() (*tenancy.Tenant, error) {
@@ -61,6 +67,7 @@ func (h Handler) readTenant() (*tenancy.Tenant, error) {
 	return t, err
 }
 
+// GetTenant responds with the tenant that the path names.
 func (h Handler) GetTenant() error {
 	t, err := h.readTenant()
 	if err != nil {
@@ -70,6 +77,7 @@ func (h Handler) GetTenant() error {
 	return h.Reply(http.StatusOK, reply.Of("tenant", t))
 }
 
+// UpdateTenant changes the settings of a tenant that the body names, and keeps the other settings.
 func (h Handler) UpdateTenant() error {
 	tenantID, err := h.administered()
 	if err != nil {
@@ -113,9 +121,11 @@ func (h Handler) UpdateTenant() error {
 	return h.Result(index, nil, http.StatusOK, reply.Of("tenant", t), reply.Warnings(found))
 }
 
-// completeTokenBudget gives the token budget of a tenant's update the stored limits that it omits.
+// completeTokenBudget gives the token budget of a tenant's update the stored limits that the budget
+// omits.
 func (h Handler) completeTokenBudget(tenantID string, sent json.RawMessage, u *tenancy.QuotasUpdate) error {
-	if budget := u.Models.TokenBudget.Value; budget == nil || budget.Window == "" { // the update refuses the latter
+	// The update refuses a budget without a window.
+	if budget := u.Models.TokenBudget.Value; budget == nil || budget.Window == "" {
 		return nil
 	}
 
@@ -152,15 +162,16 @@ func SetTenantStatus(status tenancy.TenantStatus) func(Handler) error {
 			return err
 		}
 		t, replayed, index, err := h.services.Tenants.SetTenantStatus(h.Context(), h.Actor(), tenantID, status)
-		members := []reply.Field{reply.Of("tenant", t)}
+		fields := []reply.Field{reply.Of("tenant", t)}
 		if err == nil && status == tenancy.Active {
 			found := h.services.Schedules.DisabledWarnings(h.Context(), storage.Read{MinIndex: index}, tenantID)
-			members = append(members, reply.Warnings(found))
+			fields = append(fields, reply.Warnings(found))
 		}
-		return h.Result(index, err, h.Replayed(replayed), members...)
+		return h.Result(index, err, h.Replayed(replayed), fields...)
 	}
 }
 
+// GetQuotas responds with a tenant's quotas.
 func (h Handler) GetQuotas() error {
 	t, err := h.readTenant()
 	if err != nil {
@@ -169,6 +180,7 @@ func (h Handler) GetQuotas() error {
 	return h.Reply(http.StatusOK, reply.Of("quota_config", t.Quotas))
 }
 
+// PutQuotas sets a tenant's quotas, and keeps the stored limits that the body omits.
 func (h Handler) PutQuotas() error {
 	tenantID, err := h.administered()
 	if err != nil {
@@ -210,6 +222,7 @@ func (h Handler) PutQuotas() error {
 	return h.Result(index, nil, http.StatusOK, reply.Of("quota_config", t.Quotas))
 }
 
+// DeleteTenant begins to delete or erase a tenant, and doesn't wait for the deletion to finish.
 func (h Handler) DeleteTenant() error {
 	tenantID, err := h.administered()
 	if err != nil {
@@ -226,11 +239,16 @@ func (h Handler) DeleteTenant() error {
 	}
 
 	d, index, err := begin(h.Context(), h.Actor(), tenantID)
-	return h.Result(index, err, http.StatusAccepted, reply.Of("tenant_deletion", d), reply.Warnings(h.copyRemainsWarnings()))
+	return h.Result(index, err, http.StatusAccepted,
+		reply.Of("tenant_deletion", d), reply.Warnings(h.copyRemainsWarnings()))
 }
 
+// ListTenantDeletions responds with one page of the deletions of tenants.
 func (h Handler) ListTenantDeletions() error {
-	return request.ListPage(h.Call, "tenant_deletions", func(ctx context.Context, r storage.Read, _, cursor string, limit int) ([]tenancy.Deletion, string, uint64, error) {
+	list := func(
+		ctx context.Context, r storage.Read, _, cursor string, limit int,
+	) ([]tenancy.Deletion, string, uint64, error) {
 		return h.services.Tenants.ListDeletions(ctx, r, cursor, limit)
-	})
+	}
+	return request.ListPage(h.Call, "tenant_deletions", list)
 }

@@ -26,7 +26,8 @@ func (h Handler) PeerInfo() error {
 		return err
 	}
 	if h.Peer != nil && h.services.RecordContact != nil {
-		h.services.RecordContact(h.Peer.Peering.ID, request.CommaList(h.Request.Header.Values(directory.AddressesHeader))...)
+		addresses := request.CommaList(h.Request.Header.Values(directory.AddressesHeader))
+		h.services.RecordContact(h.Peer.Peering.ID, addresses...)
 	}
 	if h.Peer != nil && h.services.RecordActivity != nil && h.Request.Header.Get(directory.IdleHeader) == "false" {
 		h.services.RecordActivity(h.Peer.Peering.ID)
@@ -65,8 +66,9 @@ func Digest(v any) (string, error) {
 	return "sha256:" + hex.EncodeToString(sum[:]), nil
 }
 
-// replyTagged responds with m, whose ETag is tag, or with 304 if the client already has it (RFC 9110, section 13.1.2).
-func (h Handler) replyTagged(tag string, m reply.Field) error {
+// replyTagged responds with field, whose ETag is tag, or with 304 if the client already has that
+// ETag (RFC 9110, section 13.1.2).
+func (h Handler) replyTagged(tag string, field reply.Field) error {
 	header := h.Writer.Header()
 	header.Set("ETag", `"`+tag+`"`)
 	if h.Peer != nil && h.services.Load != nil { // the load changes all the time, so the ETag doesn't cover it
@@ -79,7 +81,7 @@ func (h Handler) replyTagged(tag string, m reply.Field) error {
 	if h.NotModified(`"` + tag + `"`) {
 		return nil
 	}
-	return h.Reply(http.StatusOK, m)
+	return h.Reply(http.StatusOK, field)
 }
 
 // Capabilities returns what this node can do for the caller.
@@ -108,7 +110,8 @@ func (h Handler) offerTenant(read storage.Read, offer *registry.Capabilities) er
 		return nil
 	}
 
-	agents, next, index, err := h.services.Catalog.ListAgents(h.Context(), read, h.Auth.TenantID, "", registry.MaxListed)
+	agents, next, index, err := h.services.Catalog.ListAgents(
+		h.Context(), read, h.Auth.TenantID, "", registry.MaxListed)
 	if err != nil {
 		return err
 	}
@@ -125,14 +128,15 @@ func (h Handler) offerTenant(read storage.Read, offer *registry.Capabilities) er
 	return h.listTools(read, h.Auth.TenantID, offer)
 }
 
-// offerPeer adds what the caller's organisation may use: its grants, and what they let it run in their tenants.
+// offerPeer adds what the caller's organisation may use: its grants, and what the grants let the
+// organisation run in their tenants.
 func (h Handler) offerPeer(read storage.Read, offer *registry.Capabilities) error {
 	offer.Grants = h.Peer.Peering.Exports
 	if offer.Grants == nil {
 		offer.Grants = []registry.Grant{}
 	}
 
-	// A peer gives its whole poll 5 s. What a slow backend lists later is in the next one.
+	// A peer gives its whole poll 5 s. What a slow backend lists later is in the next poll.
 	listed, cancel := context.WithTimeout(h.Context(), 2*time.Second)
 	defer cancel()
 
@@ -157,7 +161,8 @@ func (h Handler) offerPeer(read storage.Read, offer *registry.Capabilities) erro
 	}
 
 	if h.services.Members != nil {
-		offer.Members = slices.Compact(slices.Sorted(slices.Values(h.services.Members()))) // the same list at every node
+		// Sorting makes the list the same at every node.
+		offer.Members = slices.Compact(slices.Sorted(slices.Values(h.services.Members())))
 	}
 	if h.services.Nodes != nil {
 		offer.Nodes = slices.Sorted(slices.Values(h.services.Nodes()))

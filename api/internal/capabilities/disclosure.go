@@ -16,13 +16,14 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// This file lists the models, agents and tools that grants disclose to a peer. Peers poll every few seconds,
-// so it reads each tenant once, and only what the grants name.
+// This file lists the models, agents and tools that grants disclose to a peer. Peers poll every few
+// seconds, so the code reads each tenant once, and only what the grants name.
 
-// maxAgentBytes limits a list of more than registry.MaxListed agents, so that the report can still be stored.
+// maxAgentBytes limits a list of more than registry.MaxListed agents, so that the report can still
+// be stored.
 const maxAgentBytes = registry.MaxReport / 4
 
-// grantedTenant is an active tenant, with those grants into it that let the peer see its agents.
+// grantedTenant is an active tenant, with the grants that let the peer see the tenant's agents.
 type grantedTenant struct {
 	*tenancy.Tenant
 	grants []*registry.Grant
@@ -75,7 +76,8 @@ func (h Handler) discloseModels(ctx context.Context, tenants []grantedTenant, ca
 	return nil
 }
 
-// discloseAgents adds the agents that the grants allow to caps, and the tools of those whose work they show.
+// discloseAgents adds the agents that the grants allow to caps, and the tools of the agents whose
+// work the grants show.
 func (h Handler) discloseAgents(read storage.Read, tenants []grantedTenant, caps *registry.Capabilities) error {
 	if len(tenants) == 0 {
 		return nil
@@ -144,9 +146,11 @@ func (h Handler) discloseTenant(read storage.Read, t grantedTenant, caps *regist
 	return h.discloseTools(read, t, agents, caps)
 }
 
-// grantedAgents returns the tenant's agents that its grants allow, by id. If a grant for all agents allows
-// too many, it returns only those that the other grants name.
-func (h Handler) grantedAgents(read storage.Read, t grantedTenant) (found map[string]*agent.Agent, tooMany bool, err error) {
+// grantedAgents returns the tenant's agents that its grants allow, by id. If a grant for all agents
+// allows too many agents, it returns only the agents that the other grants name.
+func (h Handler) grantedAgents(
+	read storage.Read, t grantedTenant,
+) (found map[string]*agent.Agent, tooMany bool, err error) {
 	found = make(map[string]*agent.Agent)
 
 	if slices.ContainsFunc(t.grants, func(g *registry.Grant) bool { return g.Agents == nil }) {
@@ -187,8 +191,8 @@ func unlistable(err error) bool {
 	return fault.Is(err, fault.NotFound) || fault.Is(err, fault.Internal)
 }
 
-// discloseTools adds the tools of the agents whose work a grant shows. A grant that shows the work of all
-// agents discloses all of the tenant's tools.
+// discloseTools adds the tools of the agents whose work a grant shows. A grant that shows the work
+// of all agents discloses all of the tenant's tools.
 func (h Handler) discloseTools(
 	read storage.Read, t grantedTenant, agents map[string]*agent.Agent, caps *registry.Capabilities,
 ) error {
@@ -261,7 +265,8 @@ func (h Handler) OmittedAgentWarnings(p *registry.Peering) []string {
 	}
 
 	return []string{fmt.Sprintf(
-		"The list of agents is omitted from the report to %s for %s, because the grants cover more than %d agents. Runs "+
-			"still work, but the peer can't see or check the agents. To list them, name fewer agents in the grants (--agents).",
+		"The list of agents is omitted from the report to %s for %s, because the grants cover more than %d agents. "+
+			"Runs still work, but the peer can't see or check the agents. "+
+			"To list them, name fewer agents in the grants (--agents).",
 		p.Organization, fault.Enumerate(caps.AgentsOmittedFor), registry.MaxListed)}
 }

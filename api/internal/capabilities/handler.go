@@ -1,5 +1,6 @@
 // Package capabilities has the peer-info endpoints, which say what this node is and what it can do.
-// Our own tenants and other organisations both call them, and each learns only what it may use.
+// Our own tenants and other organisations both call these endpoints, and each caller learns only
+// what it may use.
 package capabilities
 
 import (
@@ -37,7 +38,8 @@ type Services struct {
 
 	// NameInstance adds this process's instance id to the header of a response.
 	NameInstance func(http.Header)
-	// These functions are those of api.Federation. Each may be nil.
+	// These functions are the functions of the same names in api.Federation. Each function may be
+	// nil.
 	Members, Nodes func() []string
 	CAs            func() *registry.PeerCAs
 	Load           func() (ready bool, freeSlots int)
@@ -59,8 +61,12 @@ type Tenants interface {
 type Catalog interface {
 	GetAgent(ctx context.Context, r storage.Read, tenantID, agentID string) (*agent.Agent, uint64, error)
 	GetTool(ctx context.Context, r storage.Read, tenantID, toolID string) (*agent.Tool, uint64, error)
-	ListAgents(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]agent.Agent, string, uint64, error)
-	ListTools(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]agent.Tool, string, uint64, error)
+	ListAgents(
+		ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+	) ([]agent.Agent, string, uint64, error)
+	ListTools(
+		ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+	) ([]agent.Tool, string, uint64, error)
 }
 
 // Models lists the models that a tenant may use.

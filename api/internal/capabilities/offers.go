@@ -11,8 +11,9 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// reportOffers adds the summaries of the offers to the caller's organisation to its capabilities,
-// and the budgets that it has used up. The health that isn't known when judging ends stays unknown.
+// reportOffers adds to caps the summaries of the offers to the caller's organisation, and the
+// budgets that the organisation has used up. An offer's health stays unknown if it isn't known when
+// the context judging ends.
 func (h Handler) reportOffers(judging context.Context, read storage.Read, caps *registry.Capabilities) error {
 	all, err := h.services.Seller.Published(h.Context(), read, h.Peer.Peering, false)
 	for i := range all {
@@ -21,7 +22,7 @@ func (h Handler) reportOffers(judging context.Context, read storage.Read, caps *
 
 	sales := make([]offerhealth.Sale, len(caps.Offers))
 	for i := range caps.Offers {
-		grant, _ := h.Peer.Peering.Export(caps.Offers[i].TenantID) // a published offer has one
+		grant, _ := h.Peer.Peering.Export(caps.Offers[i].TenantID) // a published offer has a grant
 		sales[i] = offerhealth.NewSale(&h.Peer.Peering, grant, &caps.Offers[i])
 	}
 	h.services.OfferHealth.Mark(judging, offerhealth.ForPoll, sales)

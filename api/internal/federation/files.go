@@ -23,7 +23,8 @@ func (h Handler) ReceivePiece() error {
 	}
 	offset, err := strconv.ParseInt(h.Query.Get("offset"), 10, 64)
 	if err != nil || offset < 0 {
-		return fault.Invalid("offset", "offset must be a non-negative integer: the byte position of the uploaded chunk in the file.")
+		return fault.Invalid("offset",
+			"offset must be a non-negative integer: the byte position of the uploaded chunk in the file.")
 	}
 	body, err := h.OpenBody()
 	if err != nil {
@@ -54,7 +55,7 @@ func (h Handler) SendResult() error {
 	if err != nil {
 		return err
 	}
-	if !r.Status.Final() { // this node may lag behind the one that has streamed the run's end
+	if !r.Status.Final() { // this node may lag behind the node that has streamed the run's end
 		if r, _, err = h.services.RunQueries.Get(h.Context(), request.Latest(), h.Auth.TenantID, runID); err != nil {
 			return err
 		}

@@ -1,6 +1,6 @@
-// Package federation has the handlers that the nodes of other organisations call: forwarded runs with
-// their files and events, offers, ledgers, pairing and introductions. Package capabilities answers
-// their questions about this node.
+// Package federation has the handlers that the nodes of other organisations call: forwarded runs
+// with their files and events, offers, ledgers, pairing and introductions. Package capabilities
+// serves their requests for information about this node.
 package federation
 
 import (
@@ -21,7 +21,8 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 )
 
-// Services are all that another organisation's request can reach. They must not be copied after their first use.
+// Services are all that another organisation's request can reach. They must not be copied after
+// their first use.
 type Services struct {
 	Executor      *forward.Executor
 	RunQueries    *query.Service
@@ -41,7 +42,8 @@ type Services struct {
 	refusedRuns refusal.Limiter
 }
 
-// Peerings handles the requests of invited clusters, which have no certificate yet. Join audits its own refusals.
+// Peerings handles the requests of invited clusters, which have no certificate yet. Join audits its
+// own refusals.
 type Peerings interface {
 	Allow(source string) error
 	Join(ctx context.Context, source, correlationID string, body []byte) (*pairing.JoinResponse, error)

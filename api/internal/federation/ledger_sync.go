@@ -7,7 +7,7 @@ import (
 	"github.com/nexixai/agentos/peer/ledger"
 )
 
-// SyncLedger takes an origin's countersignatures, and returns the pages that it lacks.
+// SyncLedger takes an origin's countersignatures, and returns the pages that the origin lacks.
 func (h Handler) SyncLedger() error {
 	var q ledger.SyncRequest
 	if err := h.DecodeBody(&q); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// PublishedOffers responds to a partner's node with the offers to one of its tenants. Only a single offer
-// has its schemas.
+// PublishedOffers responds to a partner's node with the offers to one of its tenants. The schemas
+// are included only if the request names a single offer.
 func (h Handler) PublishedOffers() error {
 	_, cursor, limit, err := h.Page()
 	if err != nil {
@@ -24,12 +24,14 @@ func (h Handler) PublishedOffers() error {
 		return err
 	}
 	// Another node of this cluster may have stored the offer a moment ago.
-	all, err := h.services.Seller.Published(h.Context(), storage.Read{Consistency: storage.Linearizable}, h.Peer.Peering, true)
+	read := storage.Read{Consistency: storage.Linearizable}
+	all, err := h.services.Seller.Published(h.Context(), read, h.Peer.Peering, true)
 	if err != nil {
 		return err
 	}
 	page := slices.DeleteFunc(all, func(o offer.Published) bool {
-		return o.TenantID != tenantID || o.AgentID <= cursor || agentID != "" && o.AgentID != agentID
+		otherAgent := agentID != "" && o.AgentID != agentID
+		return o.TenantID != tenantID || o.AgentID <= cursor || otherAgent
 	})
 	slices.SortFunc(page, func(a, b offer.Published) int { return cmp.Compare(a.AgentID, b.AgentID) })
 	next := ""

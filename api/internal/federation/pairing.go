@@ -6,7 +6,7 @@ import (
 	"github.com/nexixai/agentos/api/internal/reply"
 )
 
-// PeerCards responds to a partner's node with the cards that it may have.
+// PeerCards responds to a partner's node with the cards that the partner may have.
 func (h Handler) PeerCards() error {
 	cards, err := h.services.Introductions.Cards(h.Context(), &h.Peer.Peering)
 	return h.Result(0, err, http.StatusOK, reply.Of("cards", cards))
@@ -21,16 +21,16 @@ func (h Handler) TakeIntroduction() error {
 	return h.NoContent(0, h.services.Introductions.Handle(h.Context(), &h.Peer.Peering, h.CorrelationID, body))
 }
 
-// ProbeWayBack tells the calling peer whether this cluster's members reach it.
+// ProbeWayBack tells the calling peer whether this cluster's members reach the peer.
 func (h Handler) ProbeWayBack() error {
 	paths, err := h.services.Checks.WayBack(h.Context(), &h.Peer.Peering)
 	return h.Result(0, err, http.StatusOK, reply.Of("paths", paths))
 }
 
-// JoinPeering handles the request of a cluster that has been invited. It is served on the federation listener, and needs no
-// certificate.
+// JoinPeering handles the request of a cluster that has been invited. It is served on the
+// federation listener, and needs no certificate.
 func (h Handler) JoinPeering() error {
-	h.Audited = true // Peerings.Join knows the reason, and audits it
+	h.Audited = true // Peerings.Join knows the reason, and audits the refusal
 	source := h.SourceIP()
 	if err := h.services.Peerings.Allow(source); err != nil {
 		h.Audited = false

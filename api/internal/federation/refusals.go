@@ -22,13 +22,14 @@ func (h Handler) countForward(agentID, outcome string) {
 	}
 }
 
-// RefusedRun returns the audit details for a peer's forward that has ended with f, wherever that was
-// decided. It returns nil for other requests, and beyond the peer's rate.
+// RefusedRun returns the audit details for a peer's forward that has ended with f, wherever the
+// refusal was decided. It returns nil for other requests, and beyond the peer's rate.
 func (h Handler) RefusedRun(f *fault.Error) map[string]any {
 	if h.Peer == nil || !h.Route.TakesRuns {
 		return nil
 	}
-	undecided := h.Handed && f.Details["refused_attempt"] == nil && (f.Code.Retryable() || f.Code == fault.Internal)
+	inconclusive := f.Code.Retryable() || f.Code == fault.Internal
+	undecided := h.Handed && f.Details["refused_attempt"] == nil && inconclusive
 	if undecided || f.Details["received"] != nil { // "received" asks for the run's files
 		return nil
 	}
@@ -47,7 +48,8 @@ func (h Handler) RefusedRun(f *fault.Error) map[string]any {
 	}
 	_ = json.Unmarshal(h.ForwardBody, &body) // a malformed body may still have the ids
 	p, runID, agentID := h.Peer, body.Forward.Origin.RunID, body.Forward.Run.AgentID
-	if h.countForward(agentID, "refused"); !id.Valid(runID) || !id.Valid(agentID) || agentID == run.CheckAgent {
+	h.countForward(agentID, "refused")
+	if !id.Valid(runID) || !id.Valid(agentID) || agentID == run.CheckAgent {
 		return nil
 	}
 	omitted, ok := h.services.refusedRuns.Allow(p.Peering.ID, runID, f.Code)

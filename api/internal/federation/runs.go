@@ -16,7 +16,9 @@ import (
 
 // sender returns the calling peer as package forward's type.
 func (h Handler) sender() *forward.Caller {
-	return &forward.Caller{Peering: h.Peer.Peering, StackID: h.Peer.ID.Name, TenantID: h.Peer.TenantID, Auth: h.Auth, Claims: h.Peer.Claims}
+	return &forward.Caller{
+		Peering: h.Peer.Peering, StackID: h.Peer.ID.Name, TenantID: h.Peer.TenantID, Auth: h.Auth, Claims: h.Peer.Claims,
+	}
 }
 
 // AcceptRun accepts a run that a peer forwards.
@@ -43,7 +45,8 @@ func (h Handler) AcceptRun() error {
 	}
 	meta := h.RunMeta()
 	if meta.ExplicitTooling = req.Origin != nil && req.Origin.CheckApprovals; meta.ExplicitTooling {
-		meta.UnknownTool = h.runs().CheckRequiredApprovals("forward.run_request.", agentID, create.Tooling.RequireApproval)
+		meta.UnknownTool = h.runs().CheckRequiredApprovals(
+			"forward.run_request.", agentID, create.Tooling.RequireApproval)
 		if meta.UnknownTool != nil && !fault.Is(meta.UnknownTool, fault.InvalidRequest) {
 			return meta.UnknownTool
 		}
@@ -66,14 +69,15 @@ func (h Handler) AcceptRun() error {
 	return h.Result(index, nil, h.Replayed(replayed), reply.Of("forwarded", done))
 }
 
-// streamAccepted answers a forward with the run's events after the given sequence, if the origin asks
-// for that, and reports whether it did. It returns no error, since the origin would take that for a
-// refusal of a run that exists.
+// streamAccepted responds to a forward with the run's events after the given sequence, if the
+// origin asks for a stream, and reports whether it has responded. It returns no error, since the
+// origin would take an error for the refusal of a run that exists.
 func (h Handler) streamAccepted(runID string, after, index uint64) bool {
 	if h.Request.Header.Get("Accept") != "text/event-stream" || !h.Auth.Has(tenancy.RunsRead) {
 		return false
 	}
-	cursor, err := h.services.Events.FollowForPeer(h.Context(), storage.Read{MinIndex: index}, h.Auth.TenantID, runID, after)
+	read := storage.Read{MinIndex: index}
+	cursor, err := h.services.Events.FollowForPeer(h.Context(), read, h.Auth.TenantID, runID, after)
 	if err != nil {
 		return false
 	}
@@ -86,7 +90,8 @@ func (h Handler) streamAccepted(runID string, after, index uint64) bool {
 	return true
 }
 
-// checkForwarded checks that the calling peer forwarded the run. at is the last event that the peer has, if it says so.
+// checkForwarded checks that the calling peer forwarded the run. at is the last event that the peer
+// has, if the peer names that event.
 func (h Handler) checkForwarded(at *forward.Position) error {
 	runID, read, err := h.ReadOne("run_id")
 	if err != nil {
@@ -109,7 +114,8 @@ func (h Handler) ForwardedEvents() error {
 	if err != nil {
 		return err
 	}
-	if err := h.checkForwarded(&forward.Position{Sequence: after, EventID: h.Query.Get("after_event_id")}); err != nil {
+	at := &forward.Position{Sequence: after, EventID: h.Query.Get("after_event_id")}
+	if err := h.checkForwarded(at); err != nil {
 		return err
 	}
 	return h.runs().RunEvents()
@@ -128,7 +134,8 @@ func (h Handler) ResolveForwarded() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("call", resolved))
 }
 
-// CancelForwarded cancels a run at the request of the peer that has forwarded it, or is about to.
+// CancelForwarded cancels a run at the request of the peer that has forwarded the run, or is about
+// to forward it.
 func (h Handler) CancelForwarded() error {
 	runID, err := h.PathID("run_id")
 	if err != nil {
@@ -138,8 +145,8 @@ func (h Handler) CancelForwarded() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("cancel", json.RawMessage(`{"heard":true}`)))
 }
 
-// ConcludeForwarded receives the final state that runs have at the peer that forwarded them: the run in the path, and any others
-// in the member "also".
+// ConcludeForwarded receives the final state that runs have at the peer that forwarded them: the
+// run in the path, and any other runs in the field "also".
 func (h Handler) ConcludeForwarded() error {
 	runID, err := h.PathID("run_id")
 	if err != nil {
@@ -157,10 +164,12 @@ func (h Handler) ConcludeForwarded() error {
 		return fault.Invalid("final", "The body must have the form {\"final\":{\"sequence\":…,\"event_id\":…}}.")
 	case len(body.Also) >= forward.MaxFinals:
 		return fault.Invalid("also",
-			"Too many runs in one request: the fields \"final\" and \"also\" must list at most %d runs in total.", forward.MaxFinals)
+			"Too many runs in one request: the fields \"final\" and \"also\" must list at most %d runs in total.",
+			forward.MaxFinals)
 	}
 	body.Final.RunID = runID
-	done, index, err := h.services.Executor.Conclude(h.Context(), h.sender(), append([]forward.Final{*body.Final}, body.Also...), h.CorrelationID)
+	finals := append([]forward.Final{*body.Final}, body.Also...)
+	done, index, err := h.services.Executor.Conclude(h.Context(), h.sender(), finals, h.CorrelationID)
 	if err != nil {
 		return err
 	}
@@ -171,7 +180,8 @@ func (h Handler) ConcludeForwarded() error {
 	return h.Reply(http.StatusOK, reply.Of("concluded", done[0]), reply.Of("also", done[1:]))
 }
 
-// NotifyRuns lets this cluster look at runs that it has forwarded to the calling peer's organisation and that go on there.
+// NotifyRuns lets this cluster look at runs that it has forwarded to the calling peer's
+// organisation and that go on there.
 func (h Handler) NotifyRuns() error {
 	var body struct {
 		Runs []run.News `json:"runs"`
@@ -183,8 +193,8 @@ func (h Handler) NotifyRuns() error {
 	return h.Result(index, err, http.StatusOK, reply.Of("found", found))
 }
 
-// IngestEvents accepts events that a peer pushes for runs which it executes. Callers of the public API execute no runs; for them,
-// by is nil.
+// IngestEvents accepts events that a peer pushes for runs which the peer executes. Callers of the
+// public API execute no runs, so the executor gets no sender for them.
 func (h Handler) IngestEvents() error {
 	var body struct {
 		Events []json.RawMessage `json:"events"`

@@ -11,7 +11,8 @@ import (
 
 // Joins handles the requests of nodes that belong to no cluster yet, on the cluster listener.
 type Joins interface {
-	// Allow returns fault.RateLimited if a source calls too often. It is called before the body is read.
+	// Allow returns fault.RateLimited if a source calls too often. It is called before the body is
+	// read.
 	Allow(source string) error
 	Join(ctx context.Context, source, correlationID string, body []byte) (*cluster.JoinResponse, error)
 }

@@ -15,12 +15,13 @@ func (h Handler) CheckPeering() error {
 	if err := h.DecodeOptionalBody(&req); err != nil {
 		return err
 	}
-	for _, f := range [][2]string{{"stack_id", req.StackID}, {"agent_id", req.AgentID}, {"local_tenant_id", req.TenantID}} {
+	ids := [][2]string{{"stack_id", req.StackID}, {"agent_id", req.AgentID}, {"local_tenant_id", req.TenantID}}
+	for _, f := range ids {
 		if err := request.ValidID(f[0], f[1]); f[1] != "" && err != nil {
 			return err
 		}
 	}
-	if req.AgentID != "" && h.IsViewer() { // it would run a real agent
+	if req.AgentID != "" && h.IsViewer() { // the check would run a real agent
 		return request.ErrScope(tenancy.PlatformAdmin)
 	}
 

@@ -30,7 +30,8 @@ func (h Handler) customerAccess(added *offer.Added) customerAccess {
 
 	return customerAccess{
 		TenantID: added.Offer.PartnerTenantID, KeyID: added.KeyID, Secret: added.Secret,
-		OpenAIURL: base + "/v1", MCPURL: base + "/mcp", A2AURL: a2a + "/", A2AWholeURL: a2a + request.WholeVerb + "/",
+		OpenAIURL: base + "/v1", MCPURL: base + "/mcp", A2AURL: a2a + "/",
+		A2AWholeURL: a2a + request.WholeVerb + "/",
 	}
 }
 
@@ -47,8 +48,9 @@ func (h Handler) refuseLocal(name string) error {
 	case err != nil, !p.IsLocal(), h.Route.Template == path+"/exports", h.Route.Template == path+":reattach":
 		return err
 	}
-	return fault.New(fault.Conflict, "%s connects tenants of this cluster; this operation must name a peering with another "+
-		"cluster. To stop selling, delete the offer, or disable or delete the buyer's tenant.", name)
+	return fault.New(fault.Conflict, "%s connects tenants of this cluster; this operation must name a "+
+		"peering with another cluster. To stop selling, delete the offer, or disable or delete the buyer's tenant.",
+		name)
 }
 
 // ownLedgers returns the buyer's side of the local ledgers of the caller's tenant that name selects.
@@ -69,11 +71,14 @@ func (h Handler) ownLedgers(read storage.Read, name string) (all []ledger.Ledger
 	return all, nil
 }
 
-// namedLedgers keeps the ledgers that name stands for: an organisation, a buying tenant of this cluster,
-// or all of those. A peer goes before a tenant of the same name, so that no export has both.
+// namedLedgers keeps the ledgers that name stands for: an organisation, a buying tenant of this
+// cluster, or all buying tenants. A peer takes precedence over a tenant of the same name, so that
+// no export has both.
 func namedLedgers(all []ledger.Ledger, name string) []ledger.Ledger {
 	named := func(l ledger.Ledger) bool {
-		return !l.IsLocal() && (l.Organization == name || name == id.LocalPeerings && l.PeeringID == name)
+		namesPeering := name == id.LocalPeerings && l.PeeringID == name
+		namesPeer := l.Organization == name || namesPeering
+		return !l.IsLocal() && namesPeer
 	}
 	if !slices.ContainsFunc(all, named) {
 		named = func(l ledger.Ledger) bool {

@@ -28,6 +28,7 @@ func (h Handler) grantID() (string, error) {
 	return organization + "/" + partnerID, cmp.Or(errOrganization, errPartner)
 }
 
+// ListGrants responds with the grants of the caller's tenant.
 func (h Handler) ListGrants() error {
 	list := func(ctx context.Context, read storage.Read) ([]offer.GrantDefinition, uint64, error) {
 		return h.services.Seller.ListGrants(ctx, read, h.Auth.TenantID)
@@ -35,6 +36,7 @@ func (h Handler) ListGrants() error {
 	return request.ListAll(h.Call, "grants", list, func(d offer.GrantDefinition) string { return d.ID })
 }
 
+// GetGrant responds with one grant and its ETag.
 func (h Handler) GetGrant() error {
 	grantID, err := h.grantID()
 	if err != nil {
@@ -53,6 +55,7 @@ func (h Handler) GetGrant() error {
 	return h.Result(index, nil, http.StatusOK, reply.Of("grant", d))
 }
 
+// DeleteGrant deletes the grant that the path names.
 func (h Handler) DeleteGrant() error {
 	grantID, err := h.grantID()
 	if err != nil {
@@ -81,7 +84,8 @@ func (h Handler) readGrant() (sent sentGrant, err error) {
 	return sent, err
 }
 
-// completeGrant decodes a grant with the stored limits that it omits. It also returns the stored grant, or nil.
+// completeGrant decodes a grant with the stored limits that it omits. It also returns the stored
+// grant, or nil.
 func (h Handler) completeGrant(sent sentGrant) (put offer.GrantPut, stored *offer.GrantDefinition, err error) {
 	stored, err = request.StoredOrNil(h.Call, sent.id, h.services.Seller.GetGrant)
 	if err != nil {
@@ -96,7 +100,8 @@ func (h Handler) completeGrant(sent sentGrant) (put offer.GrantPut, stored *offe
 		return put, nil, err
 	}
 	if lacksAmount(sent.body) {
-		return put, nil, fault.Invalid("grant.quotas.budget.max_cost_usd", "grant.quotas.budget must include max_cost_usd.")
+		return put, nil, fault.Invalid("grant.quotas.budget.max_cost_usd",
+			"grant.quotas.budget must include max_cost_usd.")
 	}
 	if d.ID != "" && d.ID != sent.id {
 		return put, nil, fault.Invalid("grant.grant_id", "grant.grant_id must match the id in the path.")
@@ -118,6 +123,7 @@ func lacksAmount(grant json.RawMessage) bool {
 	return sent.Quotas.Budget != nil && sent.Quotas.Budget.MaxCostUSD == nil
 }
 
+// PutGrant creates or updates a grant, and keeps the stored limits that the body omits.
 func (h Handler) PutGrant() error {
 	sent, err := h.readGrant()
 	if err != nil {
@@ -147,12 +153,14 @@ func (h Handler) PutGrant() error {
 	h.Index = index
 	h.Writer.Header().Set("ETag", change.After.ETag)
 	found := slices.Concat(change.Warnings, change.Notices, h.soldAgentWarnings(change.After))
-	return h.Result(index, nil, reply.Created(change.Before == nil), reply.Of("grant", change.After), reply.Warnings(found))
+	return h.Result(index, nil, reply.Created(change.Before == nil),
+		reply.Of("grant", change.After), reply.Warnings(found))
 }
 
 // soldAgentWarnings returns what fails in the runs under the offers of a stored grant.
 func (h Handler) soldAgentWarnings(d *offer.GrantDefinition) []string {
-	offers, _, _ := h.services.Seller.List(h.Context(), storage.Read{MinIndex: h.Index}, d.TenantID) // a warning is no reason to fail
+	// The error is ignored, because a warning is no reason to fail.
+	offers, _, _ := h.services.Seller.List(h.Context(), storage.Read{MinIndex: h.Index}, d.TenantID)
 
 	return h.warnings().OfImpact(d.TenantID, func(k *impact.Checker) (found []string) {
 		for _, o := range offers {
@@ -164,6 +172,7 @@ func (h Handler) soldAgentWarnings(d *offer.GrantDefinition) []string {
 	})
 }
 
+// PlanGrant responds with what a put of the grant would change. It stores nothing.
 func (h Handler) PlanGrant() error {
 	sent, err := h.readGrant()
 	if err != nil {
@@ -184,7 +193,8 @@ func (h Handler) PlanGrant() error {
 
 	kind := resourcekind.Of("grant")
 	p := &request.PutPlan{Action: request.PlanCreate, Effects: []string{}}
-	p.Changes = jsondiff.Compare(comparedGrant(change.Before), comparedGrant(change.After), append(kind.ReadOnly, kind.IDField))
+	ignored := append(kind.ReadOnly, kind.IDField)
+	p.Changes = jsondiff.Compare(comparedGrant(change.Before), comparedGrant(change.After), ignored)
 	if before := change.Before; before != nil {
 		p.ETag = before.ETag
 		p.ManagedBy = before.ManagedBy
@@ -194,14 +204,15 @@ func (h Handler) PlanGrant() error {
 		}
 	}
 
-	members := []reply.Field{reply.Of("plan", p), reply.Warnings(change.Warnings)}
+	fields := []reply.Field{reply.Of("plan", p), reply.Warnings(change.Warnings)}
 	if len(change.Notices) > 0 {
-		members = append(members, reply.Of("notices", change.Notices))
+		fields = append(fields, reply.Of("notices", change.Notices))
 	}
-	return h.Reply(http.StatusOK, members...)
+	return h.Reply(http.StatusOK, fields...)
 }
 
-// comparedGrant encodes a grant with its offers by agent, so that a change names one field of one offer.
+// comparedGrant encodes a grant with its offers by agent, so that a change names one field of one
+// offer.
 func comparedGrant(d *offer.GrantDefinition) jsondiff.Value {
 	if d == nil {
 		return jsondiff.Value{}

@@ -45,24 +45,34 @@ type Services struct {
 
 	// Members returns the federation addresses of this cluster's nodes. It may be nil.
 	Members func() []string
-	// Capabilities returns what describes this node to the caller.
+	// Capabilities returns the handler that describes this node to the caller.
 	Capabilities func(*request.Call) capabilities.Handler
-	// Warnings returns what finds the warnings that several packages of handlers share.
+	// Warnings returns the finder of the warnings that several packages of handlers share.
 	Warnings func(*request.Call) warnings.Finder
 }
 
 // Peerings manages the relationships with other organisations.
 type Peerings interface {
-	Invite(ctx context.Context, by tenancy.Actor, w pairing.InvitationRequest) (*pairing.Invitation, bool, uint64, error)
+	Invite(
+		ctx context.Context, by tenancy.Actor, w pairing.InvitationRequest,
+	) (*pairing.Invitation, bool, uint64, error)
 	Accept(ctx context.Context, by tenancy.Actor, r pairing.AcceptRequest) (*registry.Peering, bool, uint64, error)
 	// Get takes a peering's id, or the other organisation's name.
 	Get(ctx context.Context, r storage.Read, name string) (*registry.Peering, uint64, error)
 	List(ctx context.Context, r storage.Read, cursor string, limit int) ([]registry.Peering, string, uint64, error)
-	SetExports(ctx context.Context, by tenancy.Actor, peeringID string, exports []registry.Grant) (*registry.Peering, uint64, error)
-	SetAddresses(ctx context.Context, by tenancy.Actor, peeringID string, addresses []string) (*registry.Peering, uint64, error)
+	SetExports(
+		ctx context.Context, by tenancy.Actor, peeringID string, exports []registry.Grant,
+	) (*registry.Peering, uint64, error)
+	SetAddresses(
+		ctx context.Context, by tenancy.Actor, peeringID string, addresses []string,
+	) (*registry.Peering, uint64, error)
 	SetCA(ctx context.Context, by tenancy.Actor, peeringID, bundle string) (*registry.Peering, uint64, error)
-	SetState(ctx context.Context, by tenancy.Actor, peeringID string, state registry.PeeringState) (*registry.Peering, bool, uint64, error)
-	Reattach(ctx context.Context, by tenancy.Actor, peeringID, clusterID string, unseen bool) (*registry.Peering, bool, uint64, error)
+	SetState(
+		ctx context.Context, by tenancy.Actor, peeringID string, state registry.PeeringState,
+	) (*registry.Peering, bool, uint64, error)
+	Reattach(
+		ctx context.Context, by tenancy.Actor, peeringID, clusterID string, unseen bool,
+	) (*registry.Peering, bool, uint64, error)
 }
 
 // Checks diagnoses peerings.

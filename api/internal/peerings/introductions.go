@@ -28,8 +28,8 @@ func (h Handler) Introduce() error {
 	}
 	var notes []string
 	if (p.Introduce.Me || p.Introduce.Others) && h.services.Introductions.Unsupported(p) {
-		notes = append(notes, p.Organization+" runs a version that does not support introductions; the change takes effect "+
-			"after that organisation upgrades.")
+		notes = append(notes, p.Organization+" runs a version that does not support introductions; "+
+			"the change takes effect after that organisation upgrades.")
 	}
 	return h.Result(index, nil, http.StatusOK, reply.Of("peering", p), reply.Warnings(notes))
 }
@@ -64,6 +64,7 @@ func (h Handler) RequestPeering() error {
 	return h.Result(index, err, http.StatusCreated, reply.Of("peering", p), reply.Warnings(notes))
 }
 
+// AcceptRequest accepts an introduced organisation's request for a peering.
 func (h Handler) AcceptRequest() error {
 	organization, err := h.PathID("organization")
 	if err != nil {
@@ -78,6 +79,7 @@ func (h Handler) AcceptRequest() error {
 	return h.Result(index, err, http.StatusCreated, reply.Of("peering", p), reply.Warnings(notes))
 }
 
+// DeclineRequest declines an introduced organisation's request for a peering.
 func (h Handler) DeclineRequest() error {
 	organization, err := h.PathID("organization")
 	if err != nil {

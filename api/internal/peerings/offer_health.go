@@ -16,9 +16,10 @@ import (
 // soldOffer is one of this cluster's offers, as the seller's API shows it.
 type soldOffer struct {
 	offer.Listed
-	// Unavailable is what the buyer is told; nil if that isn't known.
+	// Unavailable is what the buyer is told; it is nil if the offer's health isn't known.
 	Unavailable *bool `json:"unavailable,omitempty"`
-	// Verdict is set if a limit refuses the buyer's runs, or a price that a tenant of this cluster hasn't accepted.
+	// Verdict is set if a limit refuses the buyer's runs, or if a tenant of this cluster hasn't
+	// accepted the price.
 	Verdict *run.Verdict `json:"verdict,omitempty"`
 }
 
@@ -49,14 +50,16 @@ func (h Handler) judgeOwn(offers []soldOffer) {
 	}
 }
 
-// judgeLocalEntries sets the health of those entries whose seller is a tenant of this cluster.
+// judgeLocalEntries sets the health of the entries whose seller is a tenant of this cluster.
 func (h Handler) judgeLocalEntries(depth offerhealth.Depth, entries ...*offer.Entry) {
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e *offer.Entry) bool { return e.LocalSeller() == "" })
 
 	sales := make([]offerhealth.Sale, len(entries))
 	for i, e := range entries {
 		sales[i].PeeringID = id.OfLocalPeering(e.LocalSeller(), h.Auth.TenantID)
-		sales[i].Offer = &registry.OfferSummary{TenantID: h.Auth.TenantID, AgentID: e.AgentID, Conditions: e.Conditions}
+		sales[i].Offer = &registry.OfferSummary{
+			TenantID: h.Auth.TenantID, AgentID: e.AgentID, Conditions: e.Conditions,
+		}
 	}
 
 	h.services.OfferHealth.MarkStored(h.Context(), depth, sales)
@@ -70,6 +73,7 @@ func entryWarnings(e *offer.Entry) []string {
 	if e.Unavailable == nil || !*e.Unavailable {
 		return nil
 	}
-	return []string{fmt.Sprintf("The offer %s/%s is unavailable: its runs will probably fail until the seller has repaired it.",
+	return []string{fmt.Sprintf(
+		"The offer %s/%s is unavailable: its runs will probably fail until the seller has repaired it.",
 		e.Organization, e.AgentID)}
 }

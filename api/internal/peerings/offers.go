@@ -21,7 +21,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// offerScope returns the tenant whose offers the call is about, or "" for those of all tenants.
+// offerScope returns the tenant whose offers the call is about, or "" for the offers of all
+// tenants.
 func (h Handler) offerScope() string {
 	if h.Auth.Has(tenancy.PlatformRead) && h.Auth.TenantID == h.Auth.HomeTenantID {
 		return ""
@@ -35,6 +36,7 @@ type publishedOffer struct {
 	Description string `json:"description,omitempty"`
 }
 
+// AddOffer creates or updates the offer of an agent to a buyer.
 func (h Handler) AddOffer() error {
 	sent, err := h.RawObject("offer")
 	if err != nil {
@@ -66,19 +68,20 @@ func (h Handler) AddOffer() error {
 
 	h.SetEdition(added.Offer.UpdatedAt)
 	published := publishedOffer{Listed: added.Offer}
-	if a, _, err := h.services.Catalog.GetAgent(h.Context(), storage.Read{MinIndex: index}, added.Offer.TenantID, added.Offer.AgentID); err == nil {
+	read := storage.Read{MinIndex: index}
+	if a, _, err := h.services.Catalog.GetAgent(h.Context(), read, added.Offer.TenantID, added.Offer.AgentID); err == nil {
 		published.Description = a.Description
 		added.Warnings = slices.Concat(added.Warnings, h.offerWarnings(&added.Offer, a))
 	}
 
-	members := []reply.Field{reply.Of("offer", published), reply.Warnings(added.Warnings)}
+	fields := []reply.Field{reply.Of("offer", published), reply.Warnings(added.Warnings)}
 	if id.IsLocalPeering(added.Offer.PeeringID) {
 		_ = h.services.Offered.Sync(h.Context()) // the offer is stored in any case
 	}
 	if req.CustomerID != "" {
-		members = append(members, reply.Of("customer", h.customerAccess(added)))
+		fields = append(fields, reply.Of("customer", h.customerAccess(added)))
 	}
-	return h.Result(index, nil, reply.Created(added.Created), members...)
+	return h.Result(index, nil, reply.Created(added.Created), fields...)
 }
 
 // offerWarnings returns the warnings about the offered agent, as its own tenant would get them.
@@ -93,6 +96,7 @@ func (h Handler) offerWarnings(o *offer.Listed, a *agent.Agent) []string {
 	return append(h.warnings().OfAgent(a), found...)
 }
 
+// ListOffers responds with one page of this cluster's offers, and with their health on request.
 func (h Handler) ListOffers() error {
 	read, _, limit, err := h.Page()
 	if err != nil {
@@ -131,8 +135,9 @@ func (h Handler) ListOffers() error {
 	return h.Result(index, nil, http.StatusOK, reply.List("offers", shown), reply.Cursor(next))
 }
 
+// GetOffer responds with one of this cluster's offers, and with its health.
 func (h Handler) GetOffer() error {
-	return request.GetOne(h.Call, "offer", "offer_id", func(ctx context.Context, r storage.Read, _, offerID string) (*soldOffer, uint64, error) {
+	get := func(ctx context.Context, r storage.Read, _, offerID string) (*soldOffer, uint64, error) {
 		o, index, err := h.services.Seller.Get(ctx, r, h.offerScope(), offerID)
 		if err != nil {
 			return nil, index, err
@@ -142,15 +147,18 @@ func (h Handler) GetOffer() error {
 		shown := []soldOffer{{Listed: *o}}
 		h.judgeOwn(shown)
 		return &shown[0], index, nil
-	})
+	}
+	return request.GetOne(h.Call, "offer", "offer_id", get)
 }
 
+// RemoveOffer deletes one of this cluster's offers.
 func (h Handler) RemoveOffer() error {
 	return h.DeleteOne("offer_id", func(ctx context.Context, by tenancy.Actor, offerID string) (uint64, error) {
 		return h.services.Seller.Remove(ctx, by, h.offerScope(), offerID)
 	})
 }
 
+// ListCatalog responds with one page of the offers that sellers make to the caller's tenant.
 func (h Handler) ListCatalog() error {
 	_, cursor, limit, err := h.Page()
 	if err != nil {
@@ -183,6 +191,7 @@ func (h Handler) catalogEntry() (organization, agentID string, err error) {
 	return organization, agentID, err
 }
 
+// GetCatalogEntry responds with one offer that a seller makes to the caller's tenant.
 func (h Handler) GetCatalogEntry() error {
 	organization, agentID, err := h.catalogEntry()
 	if err != nil {
@@ -197,6 +206,7 @@ func (h Handler) GetCatalogEntry() error {
 	return h.Result(0, nil, http.StatusOK, reply.Of("entry", entry))
 }
 
+// UseOffer accepts a seller's offer, and responds with the route that uses the offer.
 func (h Handler) UseOffer() error {
 	organization, agentID, err := h.catalogEntry()
 	if err != nil {
@@ -212,9 +222,11 @@ func (h Handler) UseOffer() error {
 		return request.ErrScope(tenancy.TenantsAdmin)
 	}
 	if policyID := body.Use.PolicyID; policyID != "" {
-		if _, _, err := h.services.Rulesets.Get(h.Context(), storage.Read{}, h.Auth.TenantID, policyID); fault.Is(err, fault.NotFound) {
+		_, _, err := h.services.Rulesets.Get(h.Context(), storage.Read{}, h.Auth.TenantID, policyID)
+		if fault.Is(err, fault.NotFound) {
 			return fault.Invalid("use.policy_id", "Ruleset %.130q not found.", policyID)
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -231,5 +243,6 @@ func (h Handler) UseOffer() error {
 		found = append(found, h.services.Offered.ReceiptWarnings(used.Entry.Organization)...)
 	}
 
-	return h.Result(index, nil, http.StatusOK, append([]reply.Field{reply.Of("used", used)}, h.WarningFields(found)...)...)
+	fields := append([]reply.Field{reply.Of("used", used)}, h.WarningFields(found)...)
+	return h.Result(index, nil, http.StatusOK, fields...)
 }

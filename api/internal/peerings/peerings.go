@@ -18,8 +18,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// peeringCreate is the body of POST /v1/federation/peerings, at the top level or under "peering". With a token it accepts an
-// invitation, without one it creates one.
+// peeringCreate is the body of POST /v1/federation/peerings, at the top level or under "peering". A
+// request with a token accepts an invitation, and a request without a token creates an invitation.
 type peeringCreate struct {
 	Token             string `json:"token"`
 	ExpectFingerprint string `json:"expect_fingerprint"`
@@ -43,14 +43,15 @@ func (h Handler) CreatePeering() error {
 	}
 	if body.Peering != nil {
 		if body.peeringCreate != (peeringCreate{}) {
-			return fault.Invalid("peering", "The body has fields both inside and outside the \"peering\" object; move them all inside.")
+			return fault.Invalid("peering",
+				"The body has fields both inside and outside the \"peering\" object; move them all inside.")
 		}
 		return request.Within("peering", h.pair(&body.Peering.peeringCreate))
 	}
 	return h.pair(&body.peeringCreate)
 }
 
-// pair creates an invitation, or accepts one.
+// pair creates or accepts an invitation.
 func (h Handler) pair(in *peeringCreate) error {
 	switch {
 	case in.Token != "" && (in.PeeringID != "" || in.TTLSeconds != 0):
@@ -68,31 +69,36 @@ func (h Handler) pair(in *peeringCreate) error {
 	if err != nil {
 		return err
 	}
-	request := pairing.InvitationRequest{PeeringID: in.PeeringID, TTL: ttl, URL: in.URL, AllowFormerName: in.AllowFormerName}
-	made, replayed, index, err := h.services.Peerings.Invite(h.Context(), h.Actor(), request)
+	req := pairing.InvitationRequest{
+		PeeringID: in.PeeringID, TTL: ttl, URL: in.URL, AllowFormerName: in.AllowFormerName,
+	}
+	made, replayed, index, err := h.services.Peerings.Invite(h.Context(), h.Actor(), req)
 	if err != nil {
 		return err
 	}
 	h.Index = index
-	members := []reply.Field{reply.Of("peering", made.Peering), reply.Of("expires_at", made.ExpiresAt)}
+	fields := []reply.Field{reply.Of("peering", made.Peering), reply.Of("expires_at", made.ExpiresAt)}
 	if made.Token != "" {
-		members = append(members, reply.Of("token", made.Token))
+		fields = append(fields, reply.Of("token", made.Token))
 	}
 
 	notes := h.addressWarnings(netscope.Public, in.URL)
 	if in.AllowFormerName {
 		notes = append(notes, h.formerNameWarnings()...)
 	}
-	return h.Reply(h.Posted(replayed), append(members, reply.Warnings(notes))...)
+	return h.Reply(h.Posted(replayed), append(fields, reply.Warnings(notes))...)
 }
 
 func (h Handler) acceptPeering(in *peeringCreate) error {
-	request := pairing.AcceptRequest{Token: in.Token, Fingerprint: in.ExpectFingerprint, URL: in.URL, AllowFormerName: in.AllowFormerName}
-	p, replayed, index, err := h.services.Peerings.Accept(h.Context(), h.Actor(), request)
+	req := pairing.AcceptRequest{
+		Token: in.Token, Fingerprint: in.ExpectFingerprint, URL: in.URL, AllowFormerName: in.AllowFormerName,
+	}
+	p, replayed, index, err := h.services.Peerings.Accept(h.Context(), h.Actor(), req)
 	h.Audited = err != nil
 	return h.Result(index, err, h.Posted(replayed), reply.Of("peering", p), reply.Warnings(h.acceptanceWarnings(p, "")))
 }
 
+// ListPeerings responds with one page of the peerings, and with the open requests for a peering.
 func (h Handler) ListPeerings() error {
 	read, cursor, limit, err := h.Page()
 	if err != nil {
@@ -103,9 +109,11 @@ func (h Handler) ListPeerings() error {
 		return err
 	}
 	requests, err := h.services.Introductions.Requests(h.Context(), read)
-	return h.Result(index, err, http.StatusOK, reply.List("peerings", page), reply.Cursor(next), reply.List("requests", requests))
+	return h.Result(index, err, http.StatusOK,
+		reply.List("peerings", page), reply.Cursor(next), reply.List("requests", requests))
 }
 
+// GetPeering responds with the peering that the path names.
 func (h Handler) GetPeering() error {
 	name, read, err := h.ReadOne("peering_id")
 	if err != nil {
@@ -152,7 +160,8 @@ func (h Handler) findPeering(ctx context.Context, read storage.Read, name string
 		candidates = append(candidates, p.ID+" (with "+p.Local.SellerID+")")
 	}
 	return nil, index, fault.New(fault.Conflict,
-		"The tenant %s buys from several tenants; peering_id must name one of the peerings %s.", name, fault.Enumerate(candidates))
+		"The tenant %s buys from several tenants; peering_id must name one of the peerings %s.",
+		name, fault.Enumerate(candidates))
 }
 
 // peeringID returns the id of the peering that the path names; see findPeering.
@@ -187,8 +196,11 @@ func (h Handler) PutExports() error {
 	if err := h.DecodeBody(&body); err != nil {
 		return err
 	}
-	if body.Exports == nil { // read as "none", a mistake would revoke all access; read as "no limit", it would grant everything
-		return fault.Invalid("exports", "The body must have the form {\"exports\": [grant, …]}; an empty list grants nothing.")
+	// If an omitted list meant "none", a mistake would revoke all access. If it meant "no limit", a
+	// mistake would grant everything.
+	if body.Exports == nil {
+		return fault.Invalid("exports",
+			"The body must have the form {\"exports\": [grant, …]}; an empty list grants nothing.")
 	}
 
 	var p *registry.Peering
@@ -309,7 +321,8 @@ func SetPeering(state registry.PeeringState) func(Handler) error {
 			return err
 		}
 		p, replayed, index, err := h.services.Peerings.SetState(h.Context(), h.Actor(), peeringID, state)
-		if h.Replayed(replayed); state == registry.PeeringRevoked {
+		h.Replayed(replayed)
+		if state == registry.PeeringRevoked {
 			return h.NoContent(index, err)
 		}
 		return h.Result(index, err, http.StatusOK, reply.Of("peering", p))

@@ -16,9 +16,10 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Peers knows the nodes of other organisations and of this cluster. Only Ping contacts one.
+// Peers knows the nodes of other organisations and of this cluster. Only Ping contacts a node.
 type Peers interface {
-	// ListAfter lists this cluster's nodes, and the next n others in the order of "STACK_ID/PEERING_ID", beginning behind after.
+	// ListAfter lists this cluster's nodes, and the next n other nodes in the order of
+	// "STACK_ID/PEERING_ID", beginning behind the position after.
 	ListAfter(after string, n int) []registry.Peer
 	// Find and Ping take NODE, ORG or ORG/NODE.
 	Find(name string) (found registry.Peer, namesakes []string, err error)
@@ -28,7 +29,7 @@ type Peers interface {
 
 var _ Peers = (*directory.Directory)(nil)
 
-// judgedPeer is a peer as responses have it.
+// judgedPeer is a peer as responses show it.
 type judgedPeer struct {
 	registry.Peer
 	Verdict *run.Verdict `json:"verdict,omitempty"`
@@ -44,8 +45,9 @@ func (h Handler) ListPeers() error {
 	if err != nil {
 		return err
 	}
-	all := h.services.Peers.ListAfter(after, limit+1) // one more than the page, which shows that there are others
-	page, next, err := request.PageOf(h.Call, "peers", limit, append(all, h.services.Introductions.Seen()...), peerPosition)
+	all := h.services.Peers.ListAfter(after, limit+1) // the extra peer shows that there is another page
+	all = append(all, h.services.Introductions.Seen()...)
+	page, next, err := request.PageOf(h.Call, "peers", limit, all, peerPosition)
 	if err != nil {
 		return err
 	}
@@ -58,7 +60,8 @@ func (h Handler) ListPeers() error {
 		}
 		shown = append(shown, judgedPeer{p, h.peerVerdict(&page[i])})
 	}
-	return h.Reply(http.StatusOK, reply.Of("peers", shown), reply.Cursor(next), reply.List("unreachable", h.services.Peers.Unreachable()))
+	return h.Reply(http.StatusOK, reply.Of("peers", shown), reply.Cursor(next),
+		reply.List("unreachable", h.services.Peers.Unreachable()))
 }
 
 // peerName returns the peer that the path names: NODE, ORG or ORG/NODE.
@@ -97,7 +100,7 @@ func (h Handler) peerVerdict(p *registry.Peer) *run.Verdict {
 	return new(h.services.Placement.NodeVerdict(h.Context(), h.Auth, p))
 }
 
-// PingPeer makes this node contact a peer immediately, and responds with how long that took.
+// PingPeer makes this node contact a peer immediately, and responds with how long the contact took.
 func (h Handler) PingPeer() error {
 	name, err := h.peerName()
 	if err != nil {
@@ -107,9 +110,10 @@ func (h Handler) PingPeer() error {
 	return h.Result(0, err, http.StatusOK, reply.Of("ping", pong))
 }
 
-// shownPeer returns a peer as the caller may see it: without its grants for other tenants and the agents that only those may run,
-// and without tools and backends unless a grant of its own shows the peer's work.
-// own returns this node's capabilities, whose models, agents and tools are also those of the other members.
+// shownPeer returns a peer as the caller may see it: without the peer's grants for other tenants
+// and the agents that only those tenants may run, and without tools and backends unless a grant for
+// the caller's tenant shows the peer's work. own returns this node's capabilities, whose models,
+// agents and tools are also those of the other members.
 func (h Handler) shownPeer(p registry.Peer, own func() (*registry.Capabilities, error)) (registry.Peer, error) {
 	if p.Source == registry.FromMember {
 		shared, err := own()
@@ -129,8 +133,12 @@ func (h Handler) shownPeer(p registry.Peer, own func() (*registry.Capabilities, 
 	}
 	caps := *p.Capabilities
 	caps.CAs, caps.RoutedAgents, caps.Cards = nil, nil, nil
-	caps.Grants = slices.DeleteFunc(slices.Clone(caps.Grants), func(g registry.Grant) bool { return g.TenantID != h.Auth.TenantID })
-	caps.Offers = slices.DeleteFunc(slices.Clone(caps.Offers), func(o registry.OfferSummary) bool { return o.TenantID != h.Auth.TenantID })
+	caps.Grants = slices.DeleteFunc(slices.Clone(caps.Grants), func(g registry.Grant) bool {
+		return g.TenantID != h.Auth.TenantID
+	})
+	caps.Offers = slices.DeleteFunc(slices.Clone(caps.Offers), func(o registry.OfferSummary) bool {
+		return o.TenantID != h.Auth.TenantID
+	})
 	caps.ExhaustedBudgets = slices.DeleteFunc(slices.Clone(caps.ExhaustedBudgets), func(b registry.ExhaustedBudget) bool {
 		return b.TenantID != h.Auth.TenantID
 	})
@@ -151,7 +159,7 @@ func (h Handler) shownPeer(p registry.Peer, own func() (*registry.Capabilities, 
 	return p, nil
 }
 
-// peerPosition returns a peer's place in the list. Cards come last, so that a thousand of them can't
+// peerPosition returns a peer's place in the list. Cards come last, so that a thousand cards can't
 // push a partner off the first page.
 func peerPosition(p registry.Peer) string {
 	if p.Source == registry.FromGossip {
@@ -160,7 +168,7 @@ func peerPosition(p registry.Peer) string {
 	return p.StackID + "/" + p.PeeringID
 }
 
-// findPeer is Peers.Find, and finds an introduced organisation if no node has the name.
+// findPeer is like Peers.Find, but finds an introduced organisation if no node has the name.
 func (h Handler) findPeer(name string) (registry.Peer, []string, error) {
 	p, namesakes, err := h.services.Peers.Find(name)
 	if !fault.Is(err, fault.NotFound) {
@@ -179,6 +187,7 @@ func (h Handler) findPeer(name string) (registry.Peer, []string, error) {
 	for _, p := range seen[:min(len(seen), 100)] {
 		names = append(names, p.Organization+"/"+p.StackID)
 	}
-	return p, nil, fault.New(fault.Conflict, "The name %s matches several nodes; use one of %s.", name, fault.Enumerate(names)).
+	return p, nil, fault.New(fault.Conflict,
+		"The name %s matches several nodes; use one of %s.", name, fault.Enumerate(names)).
 		With("candidates", names)
 }

@@ -45,8 +45,9 @@ func (h Handler) RunReceipt() error {
 	return h.Reply(http.StatusOK, reply.Inline(receipts[0]))
 }
 
-// findReceipt returns the run's line on a page, or else an error that says why there is none. Without
-// a role, it is that of the hop on which this cluster is the origin, if there is one.
+// findReceipt returns the run's line on a page, or else an error that says why the run has no such
+// line. Without a role, it returns the line of the hop on which this cluster is the origin, if
+// there is such a hop.
 func (h Handler) findReceipt(read storage.Read, runID string, role run.Side) (*ledger.Record, error) {
 	var crossings []query.Crossing
 	var none error
@@ -84,10 +85,13 @@ func (h Handler) findReceipt(read storage.Read, runID string, role run.Side) (*l
 	case i < 0 && !slices.ContainsFunc(crossings, func(x query.Crossing) bool { return x.Side == role }):
 		return absent("not_forwarded", "This cluster is not the %s of the run.", role)
 	}
-	return absent("pending", "The run has no receipt yet: its ledger entry is waiting to be signed. Retry in a few seconds.")
+	return absent("pending",
+		"The run has no receipt yet: its ledger entry is waiting to be signed. Retry in a few seconds.")
 }
 
-func (h Handler) receiptContent(read storage.Read, runID string, role run.Side, input receipt.Hash) (*receipt.Content, error) {
+func (h Handler) receiptContent(
+	read storage.Read, runID string, role run.Side, input receipt.Hash,
+) (*receipt.Content, error) {
 	var content *facts.Content
 	err := h.services.Store.View(h.Context(), read, func(s storage.Snapshot) (err error) {
 		content, err = facts.ReadContent(s, h.Auth.TenantID, runID, role, input.String())
@@ -95,7 +99,8 @@ func (h Handler) receiptContent(read storage.Read, runID string, role run.Side, 
 	})
 	if fault.Is(err, fault.NotFound) {
 		return nil, fault.New(fault.NotFound,
-			"Cannot include the run's content in the receipt: the run has been deleted; request the receipt without content.").
+			"Cannot include the run's content in the receipt: the run has been deleted; "+
+				"request the receipt without content.").
 			With("reason", "content_deleted")
 	}
 	if err != nil {
@@ -131,7 +136,8 @@ func (h Handler) receiptFilter() (tenantID string, f ledger.Filter, err error) {
 	return tenantID, f, err
 }
 
-// ListReceipts responds with the receipts of a tenant's runs, and with its lines that are on no page.
+// ListReceipts responds with the receipts of a tenant's runs, and with the tenant's lines that are
+// on no page.
 func (h Handler) ListReceipts() error {
 	read, cursor, limit, err := h.Page()
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// RouteStats responds with the states of the targets of the tenant's routes, and the results of their runs.
+// RouteStats responds with the states of the targets of the tenant's routes, and the results of
+// their runs.
 func (h Handler) RouteStats() error {
 	read, err := h.ReadOptions()
 	if err != nil {

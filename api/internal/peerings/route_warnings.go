@@ -14,7 +14,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// routeImpact is agentImpact for a route. It tells only callers who may read budgets and routes.
+// routeImpact returns the warnings of impact.Checker about a route. It returns them only to callers
+// who may read budgets and routes.
 func (h Handler) routeImpact(route *placement.Route) []string {
 	if !h.Auth.Has(tenancy.TenantsAdmin) {
 		return nil
@@ -25,7 +26,9 @@ func (h Handler) routeImpact(route *placement.Route) []string {
 
 // targetStatus returns a function that says what is known about a target of one of the routes. It
 // contacts no peer.
-func (h Handler) targetStatus(routes []*placement.Route) func(*placement.Route, *placement.Target) placement.TargetStatus {
+func (h Handler) targetStatus(
+	routes []*placement.Route,
+) func(*placement.Route, *placement.Target) placement.TargetStatus {
 	var local []*offer.Entry
 	for _, e := range h.services.Offered.AcceptedLocally(h.Context(), h.Auth.TenantID, routes...) {
 		local = append(local, &e)
@@ -43,8 +46,8 @@ func (h Handler) targetStatus(routes []*placement.Route) func(*placement.Route, 
 	}
 }
 
-// targetWarnings names the targets of routes that can't take runs, or that have failed recently. They
-// aren't errors, because a route may be created before its peering and its agent.
+// targetWarnings names the targets of routes that can't take runs, or that have failed recently.
+// Such targets aren't errors, because a route may be created before its peering and its agent.
 func (h Handler) targetWarnings(routes ...*placement.Route) (found []string) {
 	statusOf := h.targetStatus(routes)
 
@@ -66,10 +69,13 @@ func (h Handler) targetWarnings(routes ...*placement.Route) (found []string) {
 }
 
 // targetWarning returns "" for a target without a known fault.
-func targetWarning(route *placement.Route, t *placement.Target, verdict run.Verdict, status placement.TargetStatus) string {
+func targetWarning(
+	route *placement.Route, t *placement.Target, verdict run.Verdict, status placement.TargetStatus,
+) string {
 	switch {
 	case !verdict.OK():
-		warning := fmt.Sprintf("The target %s of route %s can't take runs (%s). %s", t.Label(), route.ID, verdict.Code, verdict.Message)
+		warning := fmt.Sprintf("The target %s of route %s can't take runs (%s). %s",
+			t.Label(), route.ID, verdict.Code, verdict.Message)
 		if verdict.Remedy != "" {
 			warning += " Remedy: " + verdict.Remedy
 		}
@@ -78,13 +84,15 @@ func targetWarning(route *placement.Route, t *placement.Target, verdict run.Verd
 		return fmt.Sprintf("Route %s uses the offer %s/%s, which is unavailable.",
 			route.ID, cmp.Or(t.Organization, status.Organization), route.Match.AgentID)
 	case status.Avoided:
-		return fmt.Sprintf("Route %s avoids %s, because its runs have failed or were too slow.", route.ID, t.Label())
+		return fmt.Sprintf("Route %s avoids %s, because its runs have failed or were too slow.",
+			route.ID, t.Label())
 	}
 	return ""
 }
 
-// plansMissingAgent reports whether a planned route sends runs to a local agent that is nowhere. Unlike
-// a target's verdict, that is a mistake in the documents, so it fails "apply --strict".
+// plansMissingAgent reports whether a planned route sends runs to a local agent that exists
+// nowhere. Unlike a target's verdict, the missing agent is a mistake in the documents, so it fails
+// "apply --strict".
 func (h Handler) plansMissingAgent(route *placement.Route) bool {
 	local := slices.ContainsFunc(route.Targets, func(t placement.Target) bool { return t.Local })
 	return h.Planned != nil && local && h.warnings().AgentMissing(route.Match.AgentID)
@@ -93,14 +101,15 @@ func (h Handler) plansMissingAgent(route *placement.Route) bool {
 // routeWarnings returns everything that may be wrong with one route.
 func (h Handler) routeWarnings(route *placement.Route) []string {
 	return slices.Concat(
-		h.protectionWarnings(route), h.targetWarnings(route), h.services.Placement.NamesakeWarnings(route), route.FailoverWarnings())
+		h.protectionWarnings(route), h.targetWarnings(route),
+		h.services.Placement.NamesakeWarnings(route), route.FailoverWarnings())
 }
 
 // protectionWarnings says where routes don't protect data as their definitions suggest. Every
-// response that shows a route has them.
+// response that shows a route has these warnings.
 func (h Handler) protectionWarnings(routes ...*placement.Route) []string {
 	found := h.services.Placement.OverlapWarnings(h.Context(), h.Auth.TenantID, routes...)
-	if len(found) > 0 && !h.MayReadSettings() { // others may not read the tenant's routes
+	if len(found) > 0 && !h.MayReadSettings() { // the caller may not read the tenant's routes
 		found = []string{"Another route overlaps this one, so runs may leave without the redaction or the class limit " +
 			"that is shown. Ask an administrator to run 'agentos routes list'."}
 	}
@@ -138,8 +147,9 @@ func (h Handler) restorationWarnings(route *placement.Route) []string {
 
 		ruleset, _, err := h.services.Rulesets.Get(h.Context(), storage.Read{}, h.Auth.TenantID, policyID)
 		if err == nil && ruleset.Reversible && ruleset.RedactsOutbound() {
-			return []string{"Ruleset " + policyID + " is reversible, but route " + route.ID + " doesn't restore the values " +
-				"that it redacts. To get them back in a peer's answers, set restore_values (--restore-values)."}
+			return []string{"Ruleset " + policyID + " is reversible, but route " + route.ID +
+				" doesn't restore the values that it redacts. " +
+				"To get them back in a peer's answers, set restore_values (--restore-values)."}
 		}
 	}
 	return nil

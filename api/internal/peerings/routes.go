@@ -19,7 +19,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// shownRoute is a route as responses have it, with the stored form that warnings are about.
+// shownRoute is a route as responses show it, with the stored form that warnings are about.
 type shownRoute struct {
 	placement.Definition
 	stored *placement.Route
@@ -62,7 +62,9 @@ func (h Handler) Routes() request.Resource[placement.Definition, shownRoute] {
 	}
 }
 
-func (h Handler) getRoute(ctx context.Context, read storage.Read, tenantID, routeID string) (*shownRoute, uint64, error) {
+func (h Handler) getRoute(
+	ctx context.Context, read storage.Read, tenantID, routeID string,
+) (*shownRoute, uint64, error) {
 	stored, index, err := h.services.Routes.Get(ctx, read, tenantID, routeID)
 	return showRoute(stored), index, err
 }
@@ -80,7 +82,8 @@ func (h Handler) routePlanner() *request.PutPlanner[placement.Definition, shownR
 			}
 
 			if h.plansMissingAgent(route) {
-				h.BodyWarnings = append(h.BodyWarnings, "Agent "+d.Match.AgentID+" not found; the local target can't take its runs.")
+				h.BodyWarnings = append(h.BodyWarnings,
+					"Agent "+d.Match.AgentID+" not found; the local target can't take its runs.")
 			}
 
 			before, err = request.StoredOrNil(h.Call, d.ID, h.getRoute)
@@ -89,7 +92,8 @@ func (h Handler) routePlanner() *request.PutPlanner[placement.Definition, shownR
 	}
 }
 
-// ListRoutes responds with one page of the tenant's routes, and the warnings about their protection and offers.
+// ListRoutes responds with one page of the tenant's routes, and the warnings about their protection
+// and offers.
 func (h Handler) ListRoutes() error {
 	read, cursor, limit, err := h.Page()
 	if err != nil {
@@ -109,8 +113,8 @@ func (h Handler) ListRoutes() error {
 	}
 
 	found := append(h.protectionWarnings(listed...), h.targetWarnings(listed...)...)
-	members := append([]reply.Field{reply.List("routes", shown), reply.Cursor(next)}, h.WarningFields(found)...)
-	return h.Result(index, nil, http.StatusOK, members...)
+	fields := append([]reply.Field{reply.List("routes", shown), reply.Cursor(next)}, h.WarningFields(found)...)
+	return h.Result(index, nil, http.StatusOK, fields...)
 }
 
 // checkRedaction refuses a route that redacts with a ruleset that doesn't exist.
@@ -132,8 +136,8 @@ func (h Handler) checkRedaction(r *placement.Definition) error {
 	return err
 }
 
-// explainedRun is a run whose placement is to be explained. It has the form of a run request, but the input may be left out.
-// Members that don't affect the placement are ignored.
+// explainedRun is a run whose placement is to be explained. It has the form of a run request, but
+// the input may be omitted. Fields that don't affect the placement are ignored.
 type explainedRun struct {
 	AgentID       string                 `json:"agent_id"`
 	Input         run.Input              `json:"input"`
@@ -190,19 +194,19 @@ func (h Handler) ExplainRoute() error {
 	if len(placed.Candidates) > 0 && placed.Candidates[0].Chosen {
 		decision.Target = &placed.Candidates[0].StackID
 	}
-	members := []reply.Field{reply.Of("decision", decision), reply.Of("candidates", placed.Candidates)}
+	fields := []reply.Field{reply.Of("decision", decision), reply.Of("candidates", placed.Candidates)}
 	if placed.Redact != "" {
-		members = append(members, reply.Of("redact", placed.Redact))
-		members = append(members, h.WarningFields(h.warnings().OfRedaction(placed.Redact))...)
+		fields = append(fields, reply.Of("redact", placed.Redact))
+		fields = append(fields, h.WarningFields(h.warnings().OfRedaction(placed.Redact))...)
 	}
 	if placed.Replace {
-		members = append(members, reply.Of("on_lost", placement.OnLostReplace))
+		fields = append(fields, reply.Of("on_lost", placement.OnLostReplace))
 	}
 	if placed.ReplaceFailed {
-		members = append(members, reply.Of("on_failure", placement.OnFailureReplace))
+		fields = append(fields, reply.Of("on_failure", placement.OnFailureReplace))
 	}
 	if len(placed.Shares) > 0 {
-		members = append(members, reply.Of("shares", placed.Shares))
+		fields = append(fields, reply.Of("shares", placed.Shares))
 	}
-	return h.Reply(http.StatusOK, members...)
+	return h.Reply(http.StatusOK, fields...)
 }

@@ -34,8 +34,9 @@ type statementView struct {
 	SingleSigner bool `json:"single_signer,omitempty"`
 }
 
-// pathLedgers returns the ledgers of the peering that the path names. An organisation's name stands for
-// all peerings with it, because ledgers outlast their peering. A path without one stands for all partners.
+// pathLedgers returns the ledgers of the peering that the path names. An organisation's name stands
+// for all peerings with that organisation, because ledgers outlast their peering. A path without a
+// peering stands for all partners.
 func (h Handler) pathLedgers() ([]ledger.Ledger, storage.Read, error) {
 	name := h.Params.ByName("peering_id")
 	read, err := h.ReadOptions()
@@ -50,7 +51,8 @@ func (h Handler) pathLedgers() ([]ledger.Ledger, storage.Read, error) {
 		all, err = h.ownLedgers(read, name)
 		return all, read, err
 	}
-	if name == "" || registry.IsPeeringID(name) && name != id.LocalPeerings {
+	namesOnePeering := registry.IsPeeringID(name) && name != id.LocalPeerings
+	if name == "" || namesOnePeering {
 		all, err = h.services.Ledger.Ledgers(h.Context(), read, name)
 	} else {
 		all, err = h.services.Ledger.Ledgers(h.Context(), read, "")
@@ -58,15 +60,17 @@ func (h Handler) pathLedgers() ([]ledger.Ledger, storage.Read, error) {
 	}
 	// The operator gets the seller's side of a local ledger.
 	all = slices.DeleteFunc(all, func(l ledger.Ledger) bool { return l.IsLocal() && l.Role == ledger.Origin })
-	if err == nil && len(all) == 0 && name != "" && name != id.LocalPeerings && h.services.Offered.Purchases(name) == nil {
+	if err == nil && len(all) == 0 && name != "" && name != id.LocalPeerings &&
+		h.services.Offered.Purchases(name) == nil {
 		_, _, err = h.services.Peerings.Get(h.Context(), read, name)
 	}
-	// Both sides list them in the same order.
+	// Both sides list the ledgers in the same order.
 	slices.SortFunc(all, func(a, b ledger.Ledger) int { return cmp.Compare(a.ID, b.ID) })
 	return all, read, err
 }
 
-// statementsOf returns the month's statements of the path's ledgers, except for those with nothing to say.
+// statementsOf returns the month's statements of the path's ledgers, except for statements with
+// nothing to report.
 func (h Handler) statementsOf(month receipt.Month) (found []*ledger.Statement, err error) {
 	all, read, err := h.pathLedgers()
 	if err != nil {
@@ -85,7 +89,9 @@ func (h Handler) statementsOf(month receipt.Month) (found []*ledger.Statement, e
 }
 
 func standingOf(s *ledger.Statement) receipt.Standing {
-	standing := receipt.Standing{Statement: s.Statement, State: receipt.Provisional, Evidence: (*receipt.Evidence)(s.Evidence)}
+	standing := receipt.Standing{
+		Statement: s.Statement, State: receipt.Provisional, Evidence: (*receipt.Evidence)(s.Evidence),
+	}
 	if s.Page != nil {
 		standing.State, _ = s.Page.Countersignature.State(0)
 	}
@@ -95,7 +101,8 @@ func standingOf(s *ledger.Statement) receipt.Standing {
 func viewOfStatement(s *ledger.Statement, now time.Time) statementView {
 	v := statementView{
 		PeeringID: s.Ledger.PeeringID, Role: s.Ledger.Role, State: standingOf(s).State, SHA256: s.Statement.Hash(),
-		Totals: map[receipt.State]receipt.Total{}, Problems: []string{}, Statement: json.RawMessage(s.Statement.Encode()),
+		Totals: map[receipt.State]receipt.Total{}, Problems: []string{},
+		Statement: json.RawMessage(s.Statement.Encode()),
 		Proposals: s.Ledger.Proposals, SingleSigner: s.Ledger.IsLocal(),
 	}
 	for _, state := range receipt.States() {
@@ -110,7 +117,8 @@ func viewOfStatement(s *ledger.Statement, now time.Time) statementView {
 	return v
 }
 
-// ListStatements responds with a month's statements with one partner or with all, one for each ledger.
+// ListStatements responds with a month's statements with one partner or with all partners. Each
+// ledger has its own statement.
 func (h Handler) ListStatements() error {
 	now := h.services.Ledger.Now()
 	month, format := receipt.MonthOf(now), h.Query.Get("format")
@@ -138,16 +146,16 @@ func (h Handler) ListStatements() error {
 		h.Writer.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="statement-%s.csv"`, month))
 		return h.ReplyRaw(http.StatusOK, "text/csv; charset=utf-8", receipt.CSV(standings))
 	}
-	members := []reply.Field{reply.Of("month", month), reply.Of("statements", views)}
-	members = append(members, reply.Warnings(h.services.Offered.ReceiptWarnings(h.Params.ByName("peering_id"))))
+	fields := []reply.Field{reply.Of("month", month), reply.Of("statements", views)}
+	fields = append(fields, reply.Warnings(h.services.Offered.ReceiptWarnings(h.Params.ByName("peering_id"))))
 	if withManifest && len(found) > 0 && h.Params.ByName("peering_id") != "" {
 		manifest, err := h.manifestOf(found, standings)
 		if err != nil {
 			return err
 		}
-		members = append(members, reply.Of("manifest", manifest))
+		fields = append(fields, reply.Of("manifest", manifest))
 	}
-	return h.Reply(http.StatusOK, members...)
+	return h.Reply(http.StatusOK, fields...)
 }
 
 // manifestOf signs the manifest of an export.
@@ -173,7 +181,8 @@ func (h Handler) ListLedgerPages() error {
 	}
 	after, err := strconv.ParseUint(cmp.Or(h.Query.Get("after"), "0"), 10, 53)
 	if err != nil {
-		return fault.Invalid("after", "The parameter \"after\" must be a ledger page number, or 0 to start from the first page.")
+		return fault.Invalid("after",
+			"The parameter \"after\" must be a ledger page number, or 0 to start from the first page.")
 	}
 	l, err := h.namedLedger(h.Query.Get("ledger_id"))
 	if err != nil {
@@ -217,9 +226,11 @@ func (h Handler) ProposeAdjustment() error {
 	case body.Page < 1:
 		return fault.Invalid("page", "The field \"page\" must be the disputed line's ledger page number (1 or higher).")
 	case body.Position == nil || *body.Position < 0 || *body.Position >= receipt.MaxLines:
-		return fault.Invalid("position", "position must be the zero-based index of the disputed line on its ledger page.")
+		return fault.Invalid("position",
+			"position must be the zero-based index of the disputed line on its ledger page.")
 	case amount.UnmarshalText([]byte(body.Amount)) != nil || amount > receipt.MaxAmount:
-		return fault.Invalid("amount", "amount must be an integer string in nano-dollars (\"1000000000\" is $1); the maximum is %v.",
+		return fault.Invalid("amount",
+			"amount must be an integer string in nano-dollars (\"1000000000\" is $1); the maximum is %v.",
 			receipt.MaxAmount)
 	}
 	l, err := h.namedLedger(body.LedgerID)

@@ -11,18 +11,19 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// missingAgentWarnings names the agents that grants allow and their tenants don't have. They are no
-// errors: a grant may precede its agent, and a route may lead to it.
+// missingAgentWarnings names the agents that grants allow and their tenants don't have. Missing
+// agents aren't errors: a grant may precede its agent, and a route may lead to the agent.
 func (h Handler) missingAgentWarnings(grants []registry.Grant) (out []string) {
 	const most = 20
 	for _, g := range grants {
 		for _, agentID := range g.Agents {
-			_, _, err := h.services.Catalog.GetAgent(h.Context(), storage.Read{MinIndex: h.Index}, g.LocalTenantID, agentID)
+			read := storage.Read{MinIndex: h.Index}
+			_, _, err := h.services.Catalog.GetAgent(h.Context(), read, g.LocalTenantID, agentID)
 			if !fault.Is(err, fault.NotFound) {
 				continue
 			}
-			out = append(out, fmt.Sprintf("Tenant %s has no agent %s; granting access to this agent has no effect unless a "+
-				"route forwards its runs.",
+			out = append(out, fmt.Sprintf("Tenant %s has no agent %s; granting access to this agent "+
+				"has no effect unless a route forwards its runs.",
 				g.LocalTenantID, agentID))
 			if len(out) == most {
 				return out
@@ -43,12 +44,14 @@ func (h Handler) addressWarnings(partner netscope.Scope, ingress string) (out []
 		addresses = h.services.Members()
 		remedy = "set federation_advertise on each node to HOST:PORT (or \"none\" if it accepts no inbound connections)"
 	}
-	for scope, where := range []string{netscope.Machine: "from the node's own machine", netscope.Private: "within your own network"} {
+	reach := []string{netscope.Machine: "from the node's own machine", netscope.Private: "within your own network"}
+	for scope, where := range reach {
 		narrow := slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {
 			return a == trust.TunnelAddress || netscope.Of(a) != netscope.Scope(scope)
 		})
 		if len(narrow) > 0 && netscope.Scope(scope) < partner {
-			out = append(out, fmt.Sprintf("%s can be reached only %s. If the other organisation connects from elsewhere, %s.",
+			out = append(out, fmt.Sprintf(
+				"%s can be reached only %s. If the other organisation connects from elsewhere, %s.",
 				fault.Enumerate(narrow), where, remedy))
 		}
 	}
@@ -67,8 +70,8 @@ func (h Handler) acceptanceWarnings(p *registry.Peering, ingress string) []strin
 	return h.addressWarnings(partner, ingress)
 }
 
-// remainingDataWarnings names the tenants that keep the data of a revoked peering. index is that of the
-// read of p.
+// remainingDataWarnings names the tenants that keep the data of a revoked peering. index is the
+// store index at which p was read.
 func (h Handler) remainingDataWarnings(p *registry.Peering, index uint64) []string {
 	if p.State != registry.PeeringRevoked {
 		return nil
@@ -82,8 +85,8 @@ func (h Handler) remainingDataWarnings(p *registry.Peering, index uint64) []stri
 	if len(hosts) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("The runs and the private memory of %s stay in these tenants: %s. A retention period deletes "+
-		"the runs; deleting a tenant deletes both.", p.Organization, fault.Enumerate(hosts))}
+	return []string{fmt.Sprintf("The runs and the private memory of %s stay in these tenants: %s. "+
+		"A retention period deletes the runs; deleting a tenant deletes both.", p.Organization, fault.Enumerate(hosts))}
 }
 
 // formerNameWarnings says whose data an invitation with allow_former_name opens to its holder.
@@ -97,8 +100,9 @@ func (h Handler) formerNameWarnings() (out []string) {
 		for _, p := range revoked[:min(len(revoked), most)] {
 			hosts, _ := registry.HostingTenants(r, p) // a warning is no reason to fail
 			if len(hosts) > 0 {
-				out = append(out, fmt.Sprintf("Whoever accepts this invitation as %s can be granted the private memory of the "+
-					"revoked peering %s, in these tenants: %s.", p.Organization, p.ID, fault.Enumerate(hosts)))
+				out = append(out, fmt.Sprintf("Whoever accepts this invitation as %s can be granted "+
+					"the private memory of the revoked peering %s, in these tenants: %s.",
+					p.Organization, p.ID, fault.Enumerate(hosts)))
 			}
 		}
 		return err
