@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -13,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/nexixai/agentos/internal/objectfile"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
@@ -108,9 +110,9 @@ func parseYAML(raw []byte) (map[string]string, error) {
 	if doc.Kind != yaml.DocumentNode || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
 		return nil, errors.New("the file must be a YAML mapping of keys to values")
 	}
-	known := make(map[string]bool, len(table))
+	var known []string
 	for _, s := range table {
-		known[Key(s.Name)] = true
+		known = append(known, Key(s.Name))
 	}
 	values := make(map[string]string)
 	var faults []error
@@ -119,8 +121,12 @@ func parseYAML(raw []byte) (map[string]string, error) {
 		key, value := pairs[i], pairs[i+1]
 		v, err := scalar(value)
 		switch _, twice := values[key.Value]; {
-		case !known[key.Value]:
-			faults = append(faults, fmt.Errorf("line %d: unknown key %q%s", key.Line, key.Value, nearest(key.Value)))
+		case !slices.Contains(known, key.Value):
+			problem := fmt.Sprintf("line %d: unknown key %q", key.Line, key.Value)
+			if meant := strictjson.Nearest(key.Value, known); meant != "" {
+				problem += fmt.Sprintf("; did you mean %q?", meant)
+			}
+			faults = append(faults, errors.New(problem))
 		case twice:
 			faults = append(faults, fmt.Errorf("line %d: duplicate key %q", key.Line, key.Value))
 		case err != nil:
@@ -150,17 +156,6 @@ func scalar(n *yaml.Node) (string, error) {
 		return strings.Join(parts, ","), nil
 	}
 	return "", errors.New("must be a scalar or a list of scalars")
-}
-
-// nearest suggests the known key that an unknown one was probably meant to be, or "".
-func nearest(key string) string {
-	folded := strings.ToLower(strings.ReplaceAll(strings.ReplaceAll(key, "-", ""), "_", ""))
-	for _, s := range table {
-		if strings.ReplaceAll(s.Name, "-", "") == folded {
-			return fmt.Sprintf("; did you mean %q?", Key(s.Name))
-		}
-	}
-	return ""
 }
 
 // YAML writes the settings as a configuration file, each with its source. Secrets are omitted.

@@ -55,7 +55,7 @@ func TestLoad_precedence(t *testing.T) {
 
 func TestLoad_refuses(t *testing.T) {
 	for name, c := range map[string]struct{ yaml, want string }{
-		"unknown key":     {"regoin: x\n", `line 1: unknown key "regoin"`},
+		"unknown key":     {"regoin: x\n", `line 1: unknown key "regoin"; did you mean "region"?`},
 		"flag's spelling": {"data-dir: x\n", `did you mean "data_dir"?`},
 		"twice":           {"region: a\nregion: b\n", "duplicate key"},
 		"two documents":   {"region: a\n---\nregion: b\n", "only one YAML document"},
