@@ -18,8 +18,7 @@ func (a *App) UserConfig() userconfig.Dir { return userconfig.Dir{Getenv: a.Gete
 func (a *App) EnvFile() string { return filepath.Clean(a.StateDir) + ".env" }
 
 // more are the variables that the environment file may contain in addition to the settings of nodes.
-// The last two have no effect; files of earlier releases may set them.
-var more = []string{"AGENTOS_BASE_PORT", "AGENTOS_API_URL", "AGENTOS_KEY_FILE", "AGENTOS_CA_FILE", "AGENTOS_SMTP_ADDRESS", "AGENTOS_ALERT_RECEIVER"}
+var more = []string{"AGENTOS_BASE_PORT", "AGENTOS_API_URL", "AGENTOS_KEY_FILE", "AGENTOS_CA_FILE"}
 
 // ReadEnvFile reads the environment file, if there is one. It rejects unknown variables that begin with AGENTOS_, because they
 // are probably typos. So are names in small letters, which would have no effect.
