@@ -57,8 +57,13 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 	)
 }
 
-// clearSchedule removes the fields that the node sets.
+// clearSchedule removes the fields that the node sets. It keeps a person's pause, but not the node's,
+// which a put ends.
 func clearSchedule(v *client.Schedule) {
+	if v.PausedBecause != "" {
+		v.Status = ""
+	}
+
 	*v = client.Schedule{
 		RunRequest: v.RunRequest, Cron: v.Cron, Timezone: v.Timezone, Overlap: v.Overlap, CatchUpMS: v.CatchUpMS, Status: v.Status,
 		Event: v.Event,

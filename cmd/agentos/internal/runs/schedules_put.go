@@ -58,9 +58,6 @@ whose input is the text followed by the event. Only an administrator can change 
 
 	put := func(c *client.Client, ctx context.Context, id string, stored *client.Schedule) (*client.Schedule, error) {
 		v := *cmp.Or(stored, &client.Schedule{RunRequest: rawjson.MustMarshal(client.RunCreate{Input: client.Text{Type: "text"}})})
-		if v.PausedBecause != "" { // the node has paused it, and a put resumes it
-			v.Status = ""
-		}
 		clearSchedule(&v)
 
 		if err := f.applyRequest(ctx, a, cmd, c, &v); err != nil {
