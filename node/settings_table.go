@@ -140,7 +140,11 @@ var sections = []struct {
 	{"Model backends", []Setting{
 		{Name: "builtin-backend", Default: "auto", oneOf: "auto, on, off", Doc: "auto, on or off: the built-in model, which works offline, for first steps and tests. auto is on in demo and dev, off in prod."},
 		{Name: "openai-base-url", Doc: "Base URL of a server that speaks the OpenAI API, such as https://api.openai.com/v1; it becomes the backend openai."},
-		{Name: "openai-key-file", Doc: "File that holds the key for this server; it is read again when it changes. A command is run again when the server refuses the key. Only the node's user should be able to read it, which is not checked."},
+		{
+			Name: "openai-key-file",
+			Doc: "File that holds the key for this server; it is read again when it changes. A command is run again when the " +
+				"server refuses the key. A production node refuses a world-readable file.",
+		},
 		{
 			Name: "model-key-commands-file",
 			Doc: "YAML file with commands that print short-lived keys, and the URLs that may receive each key. A model backend " +

@@ -23,7 +23,7 @@ func modelsTierCommand(a *cli.App) *cobra.Command {
 		Short: "Show or set which models serve the tiers",
 		Long: `Show or set which models serve the tiers. The models are tried in the given order: the next one answers when one
 fails. Until they are set, each connected backend serves every tier with one model. Tiers are cluster-wide: a change
-applies to all tenants, whatever --tenant says.
+applies to all tenants, and is refused with --tenant.
 
 A canary is tried first for the chat calls of a percentage of the tenants or agents. It ends with --canary "", or when
 the tier's models include it.`,
