@@ -186,3 +186,12 @@ func BenchmarkSet_Bytes(b *testing.B) {
 		mask.ForServer("https://a.example/mcp", map[string]string{"Authorization": "Bearer sk-0123456789abcdefghij"}).Bytes(result)
 	}
 }
+
+// A credential of eight digits is as long as its mask, and the result must still be JSON.
+func TestSet_JSON_sameLength(t *testing.T) {
+	t.Parallel()
+	const want = `"[********]"`
+	if got := setOf("12345678").JSON([]byte(`[12345678]`)); string(got) != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -1,6 +1,7 @@
 package mask
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -74,7 +75,7 @@ func (s *Set) Text(result string) string {
 // JSON is Bytes for valid JSON. If a credential is outside its strings, the whole becomes a string.
 func (s *Set) JSON(result json.RawMessage) json.RawMessage {
 	masked := s.Bytes(result)
-	if len(masked) == len(result) || rawjson.Valid(masked) { // asterisks are shorter than a credential
+	if bytes.Equal(masked, result) || rawjson.Valid(masked) {
 		return masked
 	}
 	return rawjson.Quote(string(masked))
