@@ -25,6 +25,9 @@ func credentialsOf(t *agent.Tool) *mask.Set {
 
 	credentials := mask.ForServer(config.URL, config.Headers)
 	credentials.Add(config.SigningSecret)
+	if t.Kind == agent.KindREST { // links to further pages repeat the query
+		credentials.AddQuery(config.URL)
+	}
 	return credentials
 }
 

@@ -29,6 +29,20 @@ func ForServer(address string, headers map[string]string) *Set {
 	return s
 }
 
+// AddQuery adds every value in a URL's query that may be a credential, even if the value is plain words
+// or an id. It is for servers that repeat the query in ordinary results.
+func (s *Set) AddQuery(address string) {
+	_, query, _ := strings.Cut(address, "?")
+	for pair := range strings.SplitSeq(query, "&") {
+		if possibleCredential.MatchString(pair) {
+			_, value, _ := strings.Cut(pair, "=")
+			decoded, _ := url.QueryUnescape(value) // it is empty if that fails
+			s.add(value, true)
+			s.add(decoded, true)
+		}
+	}
+}
+
 // addOpaque adds a value whose name says nothing about it. Many services take their keys under such names.
 func (s *Set) addOpaque(name, value string) {
 	if isOpaque(name, value) {

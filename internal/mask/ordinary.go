@@ -26,6 +26,9 @@ var (
 		`(` + credentialWords + `|` + credentialEndings + `)$`)
 )
 
+// possibleCredential matches a query's name=value that may be a credential, by its name or its length.
+var possibleCredential = regexp.MustCompile(`(?i)^[^=]*(key|token|secret|pass|auth|sig)[^=]*=|=[\w%+/=.~-]{20,}$`)
+
 func normalName(name string) string { return strings.ToLower(strings.Join(wordsOf(name), "-")) }
 
 func resemblesCredential(name string) bool { return similarName.MatchString(normalName(name)) }

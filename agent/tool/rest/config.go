@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -124,21 +123,6 @@ func (o *Operation) CheckBind(bind caller.Bindings) error {
 		f.Message = fmt.Sprintf("Operation %.100q: %s", o.Name, f.Message)
 	}
 	return err
-}
-
-// credential matches a query parameter that looks like a credential, by its name or its value.
-var credential = regexp.MustCompile(`(?i)^[^=]*(key|token|secret|pass|auth|sig)[^=]*=|=[\w%+/=.~-]{20,}$`)
-
-// querySecrets returns the credentials in the base URL's query, as written and decoded.
-func (c *Config) querySecrets() (secrets []string) {
-	_, query, _ := strings.Cut(c.URL, "?")
-	for pair := range strings.SplitSeq(query, "&") {
-		if _, value, _ := strings.Cut(pair, "="); credential.MatchString(pair) {
-			decoded, _ := url.QueryUnescape(value)
-			secrets = append(secrets, value, decoded)
-		}
-	}
-	return secrets
 }
 
 // configOf decodes a tool's config.

@@ -111,7 +111,7 @@ func (k *Kind) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMessage
 	if err != nil || len(c.config.ResponseHeaders) == 0 {
 		return body, err
 	}
-	return c.withHeaders(sent, response, body), nil
+	return c.withHeaders(ctx, sent, response, body), nil
 }
 
 func errRedirect(t *agent.Tool, host, target string, status int) error {

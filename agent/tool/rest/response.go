@@ -32,22 +32,13 @@ func (c *call) readBody(ctx context.Context, sent *http.Request, response *http.
 		}
 	}
 
-	output, err := tool.ReadOutput(ctx, sent, response)
-	secrets := c.config.querySecrets() // links to further pages repeat the query
-	if err != nil || len(secrets) == 0 {
-		return output, err
-	}
-
-	output = []byte(mask.Text(string(output), secrets...))
-	if !rawjson.Valid(output) {
-		output = rawjson.Quote(string(output))
-	}
-	return output, nil
+	return tool.ReadOutput(ctx, sent, response)
 }
 
 // withHeaders returns the output of a tool with response headers. They precede the body, which may be cut.
-func (c *call) withHeaders(sent *http.Request, response *http.Response, body json.RawMessage) json.RawMessage {
-	secrets := append(c.config.querySecrets(), strings.Fields(sent.Header.Get("Authorization"))...)
+func (c *call) withHeaders(ctx context.Context, sent *http.Request, response *http.Response, body json.RawMessage) json.RawMessage {
+	// Unlike a body, a response header also lacks the values of the tool's ordinary headers.
+	secrets := strings.Fields(sent.Header.Get("Authorization"))
 	for name, value := range c.config.Headers {
 		if key := headerKey(name); key != "accept" && key != "content-type" {
 			secrets = append(secrets, strings.Fields(value)...)
@@ -60,7 +51,8 @@ func (c *call) withHeaders(sent *http.Request, response *http.Response, body jso
 	headers := make(map[string]string)
 	for _, name := range c.config.ResponseHeaders {
 		if values := response.Header.Values(name); len(values) > 0 {
-			headers[name] = mask.Text(strings.Join(values, ", "), secrets...)
+			value := mask.FromContext(ctx).Text(strings.Join(values, ", "))
+			headers[name] = mask.Text(value, secrets...)
 		}
 	}
 	return rawjson.Object([]rawjson.Member{
