@@ -44,6 +44,10 @@ var (
 )
 
 // parse returns the sections of a format code. There is at least one.
+//
+// The tokenizer github.com/xuri/nfp (v0.0.2 of 2025-05-30) would change displayed values. Within quotes,
+// it takes the zeros of " per 100 g" for placeholders, ";" for the end of a section, and "_" and "*" for
+// padding. It also takes the exponent E- for a date, and finds no fraction in # #/#.
 func parse(code string) []section {
 	sections := make([]section, 1)
 	for _, text := range tokenPattern.FindAllString(code, -1) {

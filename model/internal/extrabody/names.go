@@ -50,7 +50,8 @@ var (
 		"modalities", "prompt_cache_options", "cache_control",
 	}
 
-	// credentials are members that usually hold one.
+	// credentials are fields that usually hold a credential. The names of package mask don't fit request
+	// bodies: they include eos_token, and lack connection_string.
 	credentials = names{
 		"key", "api_key", "token", "access_token", "authorization", "authorization_token", "secret", "client_secret",
 		"aws_secret_access_key", "password", "connection_string",

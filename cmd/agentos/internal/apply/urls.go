@@ -31,7 +31,8 @@ func isSecretURL(path, address string) bool {
 }
 
 // hasSecretURL reports whether text contains a URL that probably has a credential. No rule can be sure.
-// It is for the texts that nodes don't mask.
+// It is for the texts that nodes don't mask. It suspects more than mask.URL, such as a user name or a
+// token in the fragment, because an export is often committed.
 func hasSecretURL(text string) bool {
 	isToken := func(word string) bool {
 		return strings.ContainsAny(word, "0123456789") && strings.ToLower(word) != strings.ToUpper(word)
