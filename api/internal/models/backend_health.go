@@ -116,9 +116,12 @@ func (h Handler) describeLimit(l route.Limit) string {
 // BackendWarnings returns a warning for each backend that is unhealthy.
 func (h Handler) BackendWarnings() (found []string) {
 	probed := h.services.probes.get(h.Context(), h.services.Models.Health)
-	outcomes, members := h.services.LastOutcomes(h.Context(), false)
+
+	// Members try again, because a member without calls would otherwise stay named after an outage.
+	outcomes, members := h.services.LastOutcomes(h.Context(), true)
 	for _, name := range slices.Sorted(maps.Keys(probed)) {
 		facts := backendFacts{name: name, probed: probed[name], last: outcomes[name], inCluster: members > 1}
+		facts.last.Circuits = nil // one tenant can open a circuit, which is no fault of the cluster
 		if healthy, reason := h.judgeBackend(facts); !healthy {
 			found = append(found, fmt.Sprintf("The model backend %s is unhealthy: %s", name, reason))
 		}
