@@ -308,8 +308,12 @@ func (o *Object) Rest() iter.Seq2[string, []byte] {
 // indexDepth is the nesting depth down to which one scan indexes objects and arrays.
 const indexDepth = 7
 
-// smallIndex is the number of parts up to which an index grows by copying. A larger one is allocated once.
-const smallIndex = 1024
+// An index grows by copying up to smallIndex parts, or one part for each bytesPerPart of its text. A larger
+// index is allocated once, which needs a second scan. That scan would slow down long prompts, whose index is small.
+const (
+	smallIndex   = 1024
+	bytesPerPart = 128
+)
 
 // A part is a value of a scanned text. An index is a list of parts in the order of the text, so each
 // object or array is followed by its descendants.
@@ -325,7 +329,6 @@ type part struct {
 func index(b []byte, depth int) ([]part, error) {
 	s := scanners.Get().(*scanner)
 	defer s.release()
-	const bytesPerPart = 128
 	s.b, s.index, s.pending = b, make([]part, 1, min(8+len(b)/bytesPerPart, smallIndex)), true
 	s.maxDepth = depth
 	if err := s.scan(nil); err != nil {
@@ -356,8 +359,11 @@ func (s *scanner) addPart(self int) int {
 		return self
 	}
 
-	if len(s.index) == cap(s.index) && len(s.index) >= smallIndex {
-		size := min(countValues(s.b), MaxMembers) + 1
+	if len(s.index) == cap(s.index) {
+		size := 2 * len(s.index)
+		if len(s.index) >= max(smallIndex, len(s.b)/bytesPerPart) {
+			size = min(countValues(s.b), MaxMembers) + 1
+		}
 		s.index = slices.Grow(s.index, max(size-len(s.index), 1))
 	}
 	s.index = append(s.index, part{})
