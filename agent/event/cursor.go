@@ -348,3 +348,34 @@ func ReplacePayloads(frames []byte, replace func(*View) (json.RawMessage, error)
 	}
 	return out, nil
 }
+
+// EditPayloads is like ReplacePayloads, but keeps the deltas. It encodes only the events whose payload
+// changes, and edit must not modify the payload that it gets.
+func EditPayloads(frames []byte, edit func(*View) (json.RawMessage, error)) ([]byte, error) {
+	out := make([]byte, 0, len(frames))
+	for frame := range bytes.SplitAfterSeq(frames, []byte("\n\n")) {
+		_, data, isEvent := bytes.Cut(frame, []byte("event: agentos.event\ndata: "))
+		if !isEvent || !bytes.HasPrefix(frame, []byte("id: ")) {
+			out = append(out, frame...)
+			continue
+		}
+
+		v, err := ScanOwn(bytes.TrimSuffix(data, []byte("\n\n")))
+		if err != nil {
+			return nil, err
+		}
+		edited, err := edit(&v)
+		if err != nil {
+			return nil, err
+		}
+		if bytes.Equal(edited, v.Payload) {
+			out = append(out, frame...)
+			continue
+		}
+
+		e := v.Envelope()
+		e.Payload = edited
+		out = appendFrame(out, v.Sequence, e.append(nil))
+	}
+	return out, nil
+}

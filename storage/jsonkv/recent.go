@@ -8,9 +8,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// The recently decoded records have at most 2 MiB of JSON.
+// The recently decoded records have at most 8 MiB of JSON. A forwarded run reads about five records
+// again and again, so that fewer slots would let a hundred runs evict each other's.
 const (
-	recentSlots    = 512
+	recentSlots    = 2048
 	maxRecentBytes = 4 << 10
 )
 

@@ -65,17 +65,7 @@ func (b *BuyerView) Frames(ctx context.Context, frames []byte, full bool) ([]byt
 		return b.payload(ctx, v)
 	}
 
-	var out []byte
-	for frame := range bytes.SplitAfterSeq(frames, []byte("\n\n")) {
-		if bytes.HasPrefix(frame, []byte("id: ")) { // ReplacePayloads would drop a delta
-			var err error
-			if frame, err = event.ReplacePayloads(frame, conceal); err != nil {
-				return nil, err
-			}
-		}
-		out = append(out, frame...)
-	}
-	return out, nil
+	return event.EditPayloads(frames, conceal)
 }
 
 // Input returns the input of one of the run's calls with placeholders for the seller's values.

@@ -222,16 +222,7 @@ func withMember[T any](frames []byte, name string, value *T, types ...event.Type
 		}
 		return rawjson.Object(members), err
 	}
-	var out []byte
-	for frame := range bytes.SplitAfterSeq(frames, []byte("\n\n")) { // ReplacePayloads would drop the deltas
-		if bytes.HasPrefix(frame, []byte("id: ")) && mentions(frame, types...) {
-			if frame, err = event.ReplacePayloads(frame, replace); err != nil {
-				return nil, err
-			}
-		}
-		out = append(out, frame...)
-	}
-	return out, nil
+	return event.EditPayloads(frames, replace)
 }
 
 // The features of organisations that take runs whose input is a list of messages, as which a conversation travels, and runs whose answers have to
