@@ -69,9 +69,16 @@ func (b *bench) routed(name, profile string, shape func(order) order) {
 		_, cost := pairs[build].withLines(b, shape(pairs[build].routed(b)))
 		return cost
 	})
-	if t := pairs[0]; b.profile != "" {
+	if b.profile == "" {
+		return
+	}
+	for i, t := range pairs {
 		for _, c := range []*harness.Cluster{t.acme, t.globex} {
-			b.writeProfile(profile+c.Organization, c.Nodes[0].AdminURL(), shape(t.routed(b)))
+			suffix := profile + c.Organization
+			if i > 0 {
+				suffix += ".base"
+			}
+			b.writeProfile(suffix, c.Nodes[0].AdminURL(), shape(t.routed(b)))
 		}
 	}
 }
