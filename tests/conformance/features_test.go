@@ -10,7 +10,7 @@ import (
 )
 
 // TestFeatureTable compares the tables of features with what a node reports: that of the appendix, which
-// defines them, and that of the manual, which says what each means and what a user loses without it.
+// defines them, and that of the manual, which says what a user loses without each.
 func TestFeatureTable(t *testing.T) {
 	t.Parallel()
 
