@@ -61,17 +61,11 @@ func (c *call) federationHealth() error {
 
 // checkAcceptsEvents makes the checks of the node's state that other open routes don't need.
 func (s *Server) checkAcceptsEvents(ctx context.Context) error {
-	joined := s.o.Schedules != nil
-
 	switch {
 	case s.o.Drill != nil:
 		return fault.New(fault.Forbidden, "This cluster is a drill, and accepts no events.").With("reason", drill.Reason)
-	case !joined || s.draining.Load() || s.o.Diverged() != nil || s.o.CheckClock(ctx) != nil:
-		return errNotReadyForEvents()
+	case s.draining.Load() || s.o.Diverged() != nil || s.o.CheckClock(ctx) != nil:
+		return fault.New(fault.Unavailable, "This node is not ready; try another node, or retry later.").With("service", "node")
 	}
 	return nil
-}
-
-func errNotReadyForEvents() error {
-	return fault.New(fault.Unavailable, "This node is not ready; try another node, or retry later.").With("service", "node")
 }

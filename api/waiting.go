@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -42,15 +43,15 @@ func NewWaiting(o WaitingOptions) (*Server, error) {
 	if o.RefuseAll {
 		s.refuseAll = o.Waits
 	}
+
 	s.routes = slices.Clone(apiRoutes)
 	for i := range s.routes {
-		if r := &s.routes[i]; !r.Open {
+		if r := &s.routes[i]; !r.needsNoCluster() {
 			r.Open = true // there are no credentials yet
-			r.serve = func(*call) error {
-				return fault.New(fault.Unavailable, "This node has not joined a cluster yet; see GET /readyz for the reason.").With("service", "cluster").After(time.Second)
-			}
+			r.serve = func(*call) error { return errNoCluster() }
 		}
 	}
+
 	var err error
 	if s.public, err = newRouter(append(s.pageRoutes(), s.routes...)); err != nil {
 		return nil, err
@@ -58,6 +59,18 @@ func NewWaiting(o WaitingOptions) (*Server, error) {
 	s.admin, s.socket = s.public, s.public
 	s.joining, err = newRouter(joinRoutes)
 	return s, err
+}
+
+// needsNoCluster reports whether r is a health check or a document. Other open routes use services.
+func (r *Route) needsNoCluster() bool {
+	isProbe := r.Template == "/healthz" || r.Template == "/readyz" || strings.HasSuffix(r.Template, "/health")
+	isDocument := strings.HasPrefix(r.Template, "/docs/") || strings.HasPrefix(r.Template, "/openapi/")
+	return r.Open && (isProbe || isDocument)
+}
+
+func errNoCluster() error {
+	return fault.New(fault.Unavailable, "This node has not joined a cluster yet; see GET /readyz for the reason.").
+		With("service", "cluster").After(time.Second)
 }
 
 // checkWaiting returns the error with which a server refuses the request, if it refuses all but probes.
