@@ -18,19 +18,24 @@ import (
 // defaultBody is the maximum size of a body in bytes, unless the route has its own.
 const defaultBody = 1 << 20
 
-// The time allowed for receiving a body: BodyPatience, plus one second for each bodyPace bytes of the route's size limit.
+// UploadMemory is what a node needs for an upload in progress, whatever its size, in bytes.
+const UploadMemory = 1 << 20
+
+// The time allowed for receiving a body is BodyPatience, plus one second for each bodyPace bytes of
+// the route's size limit.
 const (
 	BodyPatience = 30 * time.Second
 	bodyPace     = 64 << 10
 )
 
-// How much of a refused request's body is read and dropped: a bit more than the largest file, if it comes within dropPatience.
+// At most maxDropped bytes of a refused request's body are read and dropped, if they arrive within
+// dropPatience. That is a bit more than the largest file.
 const (
 	maxDropped   = 20 << 20
 	dropPatience = 5 * time.Second
 )
 
-// DecodeBody reads the request's body, which must be a JSON object, and decodes it into v, which must be a pointer.
+// DecodeBody reads the request's body, which must be a JSON object, and decodes it into the pointer v.
 func (c *Call) DecodeBody(v any) error {
 	raw, err := c.RawBody()
 	if err != nil {
@@ -39,7 +44,7 @@ func (c *Call) DecodeBody(v any) error {
 	return c.Decode(raw, v)
 }
 
-// DecodeOptionalBody is body for requests that may have none.
+// DecodeOptionalBody is DecodeBody for requests that may have no body.
 func (c *Call) DecodeOptionalBody(v any) error {
 	if c.Request.ContentLength == 0 {
 		return nil
@@ -47,8 +52,8 @@ func (c *Call) DecodeOptionalBody(v any) error {
 	return c.DecodeBody(v)
 }
 
-// ScanBody reads the request's body, which must be a JSON object, for a decoder that takes it member by
-// member. It handles the members that any body may contain, and leaves them in the object.
+// ScanBody reads the request's body, which must be a JSON object, for a decoder that takes the body
+// field by field. It handles the fields that any body may contain, and leaves them in the object.
 func (c *Call) ScanBody() (*strictjson.Object, error) {
 	raw, err := c.RawBody()
 	if err != nil {
@@ -78,7 +83,7 @@ func checkObject(raw []byte) error {
 	return nil
 }
 
-// Decode decodes raw into v, and handles the members that any body may contain in addition to its own.
+// Decode decodes raw into v, and handles the fields that any body may contain in addition to its own.
 func (c *Call) Decode(raw []byte, v any) error {
 	if err := checkObject(raw); err != nil {
 		return err
@@ -94,8 +99,10 @@ func (c *Call) Decode(raw []byte, v any) error {
 func (c *Call) RawBody() ([]byte, error) {
 	if kind := c.Request.Header.Get("Content-Type"); kind != "" && kind != "application/json" {
 		media, _, err := mime.ParseMediaType(kind)
-		if err != nil || media != "application/json" && !strings.HasSuffix(media, "+json") {
-			return nil, fault.New(fault.UnsupportedMediaType, "Unsupported Content-Type %.64q; use application/json.", kind)
+		isJSON := media == "application/json" || strings.HasSuffix(media, "+json")
+		if err != nil || !isJSON {
+			return nil, fault.New(fault.UnsupportedMediaType,
+				"Unsupported Content-Type %.64q; use application/json.", kind)
 		}
 	}
 	from, err := c.OpenBody()
@@ -121,34 +128,36 @@ func (c *Call) RawBody() ([]byte, error) {
 	return buf, nil
 }
 
-// bodyReader reads a request's body. Its errors, other than io.EOF, are answers for the caller.
-type bodyReader struct {
+// BodyReader reads a request's body. Its errors, other than io.EOF, are responses for the caller.
+type BodyReader struct {
 	c     *Call
 	from  io.Reader
 	limit int64
 }
 
-// OpenBody returns a reader of the body, which ends at the route's size limit and after the time that a body of that size may take.
-func (c *Call) OpenBody() (*bodyReader, error) {
+// OpenBody returns a reader of the body. The reader ends at the route's size limit, and after the time
+// that a body of that size may take.
+func (c *Call) OpenBody() (*BodyReader, error) {
 	limit := c.Route.MaxBody
 	limit = cmp.Or(limit, defaultBody)
 	if coding := c.Request.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
-		return nil, fault.New(fault.UnsupportedMediaType, "Unsupported Content-Encoding %.64q; send the body uncompressed.", coding)
+		return nil, fault.New(fault.UnsupportedMediaType,
+			"Unsupported Content-Encoding %.64q; send the body uncompressed.", coding)
 	}
 	if c.Request.ContentLength > limit {
 		return nil, c.tooLarge(limit)
 	}
 	c.AwaitBody(BodyPatience + time.Duration(limit/bodyPace)*time.Second)
-	return &bodyReader{c, http.MaxBytesReader(c.Writer, c.Request.Body, limit), limit}, nil
+	return &BodyReader{c, http.MaxBytesReader(c.Writer, c.Request.Body, limit), limit}, nil
 }
 
 // Received removes the deadline, once the whole body is there.
-func (b *bodyReader) Received() {
+func (b *BodyReader) Received() {
 	_ = http.NewResponseController(b.c.Writer).SetReadDeadline(time.Time{})
 }
 
 // Read implements io.Reader.
-func (b *bodyReader) Read(into []byte) (int, error) {
+func (b *BodyReader) Read(into []byte) (int, error) {
 	b.c.Reading = true
 	n, err := b.from.Read(into)
 	_, large := errors.AsType[*http.MaxBytesError](err)
@@ -160,15 +169,18 @@ func (b *bodyReader) Read(into []byte) (int, error) {
 	}
 	b.c.Broken = true
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return n, fault.Invalid("body", "Timed out reading the request body; use a faster connection or send a smaller body.").Because(err)
+		return n, fault.Invalid("body",
+			"Timed out reading the request body; use a faster connection or send a smaller body.").Because(err)
 	}
 	return n, fault.Invalid("body", "The request body is truncated.").Because(err)
 }
 
-// DropBody reads the rest of the body of a refused request, within limits. Many clients read no response while they still send, and would only
-// see that the connection breaks. Those that ask first whether they shall send read the response instead.
+// DropBody reads the rest of the body of a refused request, within limits. Many clients read no
+// response while they still send, and would only see that the connection breaks. A client that asks
+// first whether it shall send reads the response instead.
 func (c *Call) DropBody() {
-	if c.Request.ContentLength == 0 || c.Broken || !c.Reading && c.Request.Header.Get("Expect") != "" {
+	waitsToSend := !c.Reading && c.Request.Header.Get("Expect") != ""
+	if c.Request.ContentLength == 0 || c.Broken || waitsToSend {
 		return
 	}
 	rc := http.NewResponseController(c.Writer)
@@ -178,9 +190,9 @@ func (c *Call) DropBody() {
 	}
 }
 
-// AwaitBody sets the deadline for receiving the body to d from now. Every request with a body gets one, because before it
-// responds, the HTTP server reads whatever the handler has left unread. So the deadline is only removed once the whole body has
-// been received.
+// AwaitBody sets the deadline for receiving the body to d from now. Every request with a body gets a
+// deadline, because the HTTP server reads whatever the handler has left unread before it responds. So
+// the deadline is only removed once the whole body has been received.
 func (c *Call) AwaitBody(d time.Duration) {
 	if c.Request.ContentLength != 0 {
 		_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(d))
@@ -235,6 +247,3 @@ func (c *Call) tooLarge(limit int64) error {
 	c.Writer.Header().Set("Connection", "close")
 	return fault.New(fault.PayloadTooLarge, "The request body exceeds the limit of %d bytes.", limit).With("limit", limit)
 }
-
-// UploadMemory is what a node needs for an upload in progress, whatever its size, in bytes.
-const UploadMemory = 1 << 20

@@ -12,7 +12,7 @@ import (
 const (
 	// smallBody is the size up to which the memory of a body is not counted.
 	smallBody = 64 << 10
-	// largeBody is the size beyond which a body's memory counts towards Options.BodyMemory.
+	// largeBody is the size beyond which a body's memory counts towards Node.LargeBodies.
 	largeBody = 1 << 20
 	// valueWeight is the least that a JSON value counts as, in bytes. Handling a body takes several
 	// times its length, and several times this weight for each of its values.
@@ -35,13 +35,13 @@ func (p *BodyPool) share() int64 { return p.Limit / 4 * 3 }
 // node then has room for the request, and for a call that it makes in turn, as MCP and the console do.
 func (p *BodyPool) mostForValues() int64 { return p.share() / 2 }
 
-// A reservation is what one request has reserved of a BodyPool.
+// A bodyReservation is what one request has reserved of a BodyPool.
 type bodyReservation struct {
 	sender string
 	bytes  int64
 }
 
-// reserve adds n bytes to r, which belongs to sender unless it has bytes already.
+// reserve adds n bytes to r. An empty reservation becomes that of sender.
 func (p *BodyPool) reserve(r *bodyReservation, sender string, n int64) error {
 	if p.Limit == 0 || n <= 0 {
 		return nil
@@ -53,7 +53,8 @@ func (p *BodyPool) reserve(r *bodyReservation, sender string, n int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.total+n > p.Limit || p.of[r.sender]+n > p.share() {
-		return fault.New(fault.RateLimited, "This node is busy with other large requests; try again in a moment.").After(time.Second)
+		return fault.New(fault.RateLimited,
+			"This node is busy with other large requests; try again in a moment.").After(time.Second)
 	}
 
 	if p.of == nil {
@@ -92,7 +93,7 @@ func (c *Call) bodySender() string {
 	return ""
 }
 
-// HoldMemory reserves n bytes of Options.BodyMemory for a body that is still unread, until the request has
+// HoldMemory reserves n bytes of Node.LargeBodies for a body that is still unread, until the request has
 // been answered.
 func (c *Call) HoldMemory(n int64) error {
 	err := c.node.LargeBodies.reserve(&c.large, c.bodySender(), n)
@@ -113,8 +114,8 @@ func (c *Call) holdPiece(read, next int) error {
 	return c.node.MediumBodies.reserve(&c.medium, c.bodySender(), int64(next))
 }
 
-// HoldValues reserves memory for what is decoded from a JSON body, as far as its values weigh more than
-// its length, which is reserved already.
+// HoldValues reserves memory for what is decoded from a JSON body, as far as the body's values weigh
+// more than its length, which is reserved already.
 func (c *Call) HoldValues(sender string, body []byte) error {
 	covered := max(len(body), smallBody)
 	if mostValues(body)*valueWeight <= covered { // most bodies are spared the exact count
