@@ -1,6 +1,8 @@
 package conformance_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -36,6 +38,28 @@ func TestManual_BeginsWithChangedDefaults(t *testing.T) {
 	}
 	if changelog != "" && !strings.HasPrefix(changelog, header) {
 		t.Errorf("the changelog begins with %q, want a table with the header %q", changelog, header)
+	}
+}
+
+// A reference that grows with every feature is no longer read. Mechanisms belong in a DESIGN.md.
+func TestManual_ReferenceIsShort(t *testing.T) {
+	tree := mustTree(t)
+	pages, err := filepath.Glob(filepath.Join(tree.Root, "docs/reference/*.md"))
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("got the pages %v and the error %v, want the reference", pages, err)
+	}
+
+	words := 0
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		words += len(strings.Fields(string(text)))
+	}
+
+	if words > 56_000 {
+		t.Errorf("the reference has %d words, want at most 56,000", words)
 	}
 }
 
