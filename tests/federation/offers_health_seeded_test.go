@@ -1,6 +1,7 @@
 package federation_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -113,7 +114,7 @@ func (s *changingSeller) setGrant(t *testing.T, limits string, revoked bool) {
 
 	g := s.grantFor(s.hub.buyer.ID)
 	g.Agents = slices.DeleteFunc(s.agentIDs(), func(agentID string) bool { return s.offerIDs[agentID] == "" })
-	g.Quotas = json.RawMessage(limits)
+	g.Quotas = json.RawMessage(cmp.Or(limits, "null")) // a put keeps the limits that it omits
 	if revoked {
 		g.Scopes = []string{"agents:read"}
 	}
