@@ -139,7 +139,7 @@ func releasedOrigin(t *testing.T, c *couple) {
 	if first.Usage.TotalTokens != 1000 || second.Error == nil || !strings.Contains(second.Error.Message, "0.001 USD per month") {
 		t.Errorf("the first run has %+v, the second %+v", first.Usage, second.Error)
 	}
-	c.grant(t, nil)
+	c.grant(t, map[string]any{"quotas": nil}) // a put keeps the limits that it omits
 }
 
 // awaitStableMonth waits for the next month if the monthly budgets are about to be reset.
