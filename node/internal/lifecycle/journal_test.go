@@ -31,6 +31,7 @@ type runKey struct {
 type lineage struct {
 	id       string
 	request  *request // nil for runs of other tenants
+	marked   *request // the one that its input names, which for a child may be an earlier turn's
 	parent   *lineage
 	source   *lineage // the run that it resumes
 	callID   string   // of the parent's call that created it
@@ -45,6 +46,17 @@ func (l *lineage) root() *lineage {
 		l = l.parent
 	}
 	return l
+}
+
+// attribute sets the request that binds the run. A child is bound by its parent's request, whatever
+// its input names: a model gets an unanswered message joined with the next one, so the built-in
+// model may follow the program of an earlier turn.
+func (l *lineage) attribute(marked *request) {
+	l.marked = marked
+	l.request = marked
+	if l.parent != nil && l.parent.request != nil {
+		l.request = l.parent.request
+	}
 }
 
 // modelRun is a run in one organisation.
@@ -207,7 +219,8 @@ func (w *world) onStored(c change) {
 		}
 		r.replay = bytes.Contains(c.value, []byte(`"replay":{"of":`))
 		if named := w.requestsIn(c.value); r.request == nil && len(named) > 0 && !r.replay {
-			r.request, r.lineage.created = named[len(named)-1], c.tick // earlier ones are its history
+			r.attribute(named[len(named)-1]) // earlier ones are its history
+			r.lineage.created = c.tick
 		}
 		w.byID[key], w.runs = r, append(w.runs, r)
 		if c.org.index > 0 {

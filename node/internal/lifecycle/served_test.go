@@ -154,7 +154,7 @@ type modelWork struct {
 func (s *served) mayAnswer(a *modelAnswer, r *modelRun) bool {
 	return slices.ContainsFunc(s.asked[r.id], func(p modelPeriod) bool {
 		return p.org == a.org && !a.began.Before(p.from) && (p.to.IsZero() || !a.began.After(p.to)) &&
-			(p.summary || slices.Contains(a.named, r.request))
+			(p.summary || slices.Contains(a.named, r.marked))
 	})
 }
 
