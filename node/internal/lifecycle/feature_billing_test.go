@@ -102,6 +102,8 @@ type work struct {
 	byBuyer, byLimit bool
 	// calm says that no node or connection was missing during the run.
 	calm bool
+	// offered says that the run was sent to a supplier, none of whose events has arrived.
+	offered bool
 }
 
 type workDone struct{ byRun map[runKey]work }
@@ -111,6 +113,7 @@ func recordWork(w *world, r *modelRun, e *journalEvent) {
 	all, key := stateOf[workDone](w), runKey{r.org, r.id}
 	done := all.byRun[key]
 	done.calm = !done.disturbed && w.disturbed.Before(r.created.time)
+	done.offered = e.Type == event.RunForwarded
 	switch e.Type {
 	case event.RunStarted:
 		done.disturbed = done.disturbed || done.started && !done.waits
@@ -127,12 +130,25 @@ func recordWork(w *world, r *modelRun, e *journalEvent) {
 		}
 	case event.RunCanceled:
 		done.byBuyer = r.org.index > 0 && !r.forwarded && strings.HasSuffix(e.Payload.By, "@"+w.orgs[r.org.index-1].record.TrustDomain)
+		if w.awaitsOfferedChild(r) { // the appendix counts such an early cancel as a limit of the seller
+			done.byBuyer = false
+		}
 	case event.RunFailed:
 		buyersLimit := r.request != nil && r.parent == nil && r.request.create.Options.TimeoutMS < run.DefaultTimeoutMS
 		done.byBuyer = buyersLimit && done.calm && strings.HasPrefix(e.Payload.Error.Message, "The run did not end within")
 		done.byLimit = e.Payload.Error.Code == "quota_exceeded"
 	}
 	put(&all.byRun, key, done)
+}
+
+// awaitsOfferedChild reports whether a run below r was sent to a supplier, none of whose events has arrived.
+func (w *world) awaitsOfferedChild(r *modelRun) bool {
+	return slices.ContainsFunc(w.runs, func(child *modelRun) bool {
+		if child.org != r.org || child.parent != r.lineage || child.final != "" {
+			return false
+		}
+		return stateOf[workDone](w).byRun[runKey{child.org, child.id}].offered || w.awaitsOfferedChild(child)
+	})
 }
 
 // expectedFee returns whether billing.md demands the fee for a run, and whether it forbids it. Neither is
