@@ -7,7 +7,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // An only_tool run asks no model, and makes its call at most once wherever its worker is lost. It
@@ -38,5 +40,30 @@ func TestState_Step_onlyTool(t *testing.T) {
 	}
 	if len(ends) != 2 || ends[event.RunCompleted] == 0 || ends[event.RunFailed] == 0 {
 		t.Errorf("the runs ended with %v", ends)
+	}
+}
+
+// The deadline passes before the outcome of a sold tool's call is recorded. The buyer pays for a
+// timeout, so that must not replace the tool's own failure.
+func TestState_Step_soldToolFailsAtDeadline(t *testing.T) {
+	for want, interrupted := range map[fault.Code]bool{fault.Unavailable: false, fault.Timeout: true} {
+		w := newWorld(t)
+		w.plan.ForPartner = true
+		w.plan.OnlyCall = &payload.ToolCall{CallID: "tcall_only", ToolID: "tool.mail", Arguments: json.RawMessage(`{}`)}
+		w.during = func(_ *world, _ loop.ActionKind, in *loop.Outcome) {
+			if in.Kind == loop.ToolReturned {
+				in.Err = fault.New(fault.Unavailable, "status 500").Unknown()
+				in.Interrupted = interrupted
+				in.Expired = true
+			}
+		}
+		if _, err := w.live(1); err != nil {
+			t.Fatal(err)
+		}
+
+		w.whole()
+		if got := w.payload(event.RunFailed, 0)["error"].(map[string]any); got["code"] != string(want) {
+			t.Errorf("interrupted %t: got the error %v, want the code %s", interrupted, got, want)
+		}
 	}
 }

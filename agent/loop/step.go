@@ -90,7 +90,7 @@ func (s *State) decide(now time.Time) Action {
 		case expired && s.hidesInterruption():
 			s.recordStart(now)
 			continue
-		case expired:
+		case expired && !s.hasSellerFailure():
 			return s.fail(now, s.plan.timedOut())
 		case s.fatal != nil:
 			return s.fail(now, s.fatal)
@@ -121,6 +121,17 @@ func (s *State) recordStart(now time.Time) {
 func (s *State) hidesInterruption() bool {
 	tookOver := s.attempt > 0 && s.attempt < s.plan.Epoch && !s.parked
 	return tookOver && s.plan.ForPartner && s.fatal == nil
+}
+
+// hasSellerFailure reports whether a partner's run has already failed for a reason other than its time.
+// The deadline may pass before that failure is recorded, and the buyer would pay the fee for a timeout.
+func (s *State) hasSellerFailure() bool {
+	if !s.plan.ForPartner || s.fatal == nil {
+		return false
+	}
+
+	// The deadline itself stops calls and closes unsent ones. An error with a cause names a limit or the input.
+	return s.fatal.Code != fault.Timeout && !s.fatal.Undelivered() && s.fatal.Cause() == ""
 }
 
 // proceed goes on with the run. If it has only recorded something, ok is false.
