@@ -36,7 +36,8 @@ var _ = register(feature{
 			return strings.TrimSuffix(d.effectCall(payTool), "}") + `,"customer":"` + customerAddress + `"}`
 		}},
 		{1, func(*draw) string {
-			input := map[string]string{"url": endpoint("/page", 200, 0), "method": "POST", "body": customerAddress}
+			body := "Write to " + customerAddress // a call whose argument is only a placeholder is refused
+			input := map[string]string{"url": endpoint("/page", 200, 0), "method": "POST", "body": body}
 			return "/call tool.http.fetch " + toJSON(input)
 		}},
 	},
