@@ -176,7 +176,8 @@ func (c *call) find(rt *router) error {
 	c.Params = params
 	// An escaped slash is part of a name, and only the names of models and peers may contain one. Any other name would be
 	// split at the slash.
-	if params.ByName("model_id") == "" && params.ByName(request.QualifiedNode) == "" && strings.Contains(strings.ToLower(c.Request.URL.RawPath), "%2f") {
+	mayHaveSlash := params.ByName("model_id") != "" || params.ByName(request.QualifiedNode) != ""
+	if !mayHaveSlash && strings.Contains(strings.ToLower(c.Request.URL.RawPath), "%2f") {
 		return fault.Invalid("path", "A name in the URL path must not contain a slash; use only [A-Za-z0-9._-].")
 	}
 	return nil

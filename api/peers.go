@@ -26,8 +26,8 @@ type Federation struct {
 	Members func() []string
 	// Nodes returns the stack ids of this cluster's nodes.
 	Nodes func() []string
-	// CAs returns this organisation's CAs, which peers are told. It returns nil while this cluster couldn't follow a peer that replaces its own.
-	// CAs may be nil.
+	// CAs returns this organisation's CAs, which peers are told. It returns nil while this cluster couldn't
+	// follow a peer that replaces its own CA. CAs may be nil.
 	CAs func() *registry.PeerCAs
 	// Load reports whether this node takes new runs, and how many it could start immediately.
 	Load func() (ready bool, freeSlots int)

@@ -148,8 +148,11 @@ func refuseAll(store storage.Store, err error) api.Options {
 		Files: new(file.Service), FileBucket: new(bucket.Service), Introductions: new(introduction.Service),
 		Seller: new(offer.Seller), Offered: new(offer.Catalog), Ledger: new(ledger.Service), Executor: new(forward.Executor),
 		Memory: new(memory.Store), Models: new(model.Gateway), Backends: new(backend.Backends), Rulesets: new(policy.Rulesets), Prices: new(meter.Prices), AuditRetention: new(audit.Retention),
-		Checks: struct{ api.Checks }{}, MCP: struct{ runs.MCP }{}, Anthropic: struct{ models.Anthropic }{}, Responses: struct{ models.Responses }{},
-		Cluster: struct{ api.Cluster }{}, Peers: struct{ peerings.Peers }{}, Peerings: struct{ api.Peerings }{}, Routes: new(placement.Routes), Placement: new(placement.Placer), OpenAI: struct{ models.OpenAI }{}, A2A: struct{ runs.A2A }{},
+		Checks: struct{ api.Checks }{}, MCP: struct{ runs.MCP }{},
+		Anthropic: struct{ models.Anthropic }{}, Responses: struct{ models.Responses }{},
+		Cluster: struct{ api.Cluster }{}, Peers: struct{ peerings.Peers }{}, Peerings: struct{ api.Peerings }{},
+		Routes: new(placement.Routes), Placement: new(placement.Placer),
+		OpenAI: struct{ models.OpenAI }{}, A2A: struct{ runs.A2A }{},
 	}
 }
 
