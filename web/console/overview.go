@@ -18,10 +18,11 @@ import (
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
-// The overview reads one page of each list, so that its cost doesn't grow with the store.
+// The overview reads a limited part of each list, so that its cost doesn't grow with the store.
 const (
 	overviewRows  = 5 // shown in a panel
 	overviewCalls = 100
+	overviewNodes = 1000 // checked for warnings
 )
 
 // overviewView is the view of overview.html.
@@ -264,7 +265,8 @@ type clusterHealth struct {
 }
 
 func (q *request) clusterHealth(ctx context.Context) (clusterHealth, error) {
-	report := attention.Read(ctx, attention.Reader{API: q.api, May: q.rights().May, AdminAPI: q.c.o.Operators})
+	reader := attention.Reader{API: q.api, May: q.rights().May, AdminAPI: q.c.o.Operators, MaxNodes: overviewNodes}
+	report := attention.Read(ctx, reader)
 	h := clusterHealth{State: "healthy", Warnings: report.Warnings}
 	if report.Ready == nil {
 		return h, fault.New(fault.Unavailable, "Failed to get the node’s status.")

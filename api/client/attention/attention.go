@@ -27,7 +27,13 @@ type Reader struct {
 	// May reports whether the reader has a scope, and AdminAPI whether API reaches /v1/admin.
 	May      func(scope string) bool
 	AdminAPI bool
+	// MaxNodes ends the reading of nodes, and of peerings, at the page that reaches this count.
+	// Zero reads all pages.
+	MaxNodes int
 }
+
+// hasEnough reports whether a count of nodes or peerings has reached MaxNodes.
+func (r Reader) hasEnough(count int) bool { return r.MaxNodes > 0 && count >= r.MaxNodes }
 
 // views reports whether the reader may read about the whole cluster.
 func (r Reader) views() bool { return r.May("platform:read") || r.May("platform:admin") }

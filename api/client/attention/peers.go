@@ -12,21 +12,28 @@ import (
 )
 
 func readPeers(ctx context.Context, r Reader) ([]Warning, error) {
-	nodes, away, err := readNodes(ctx, r.API)
+	known, err := readNodes(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 
+	nodes := slices.DeleteFunc(known.nodes, func(n client.KnownPeer) bool { return n.State == "revoked" })
 	if r.isOperator() { // the cluster's warnings name its members
 		nodes = slices.DeleteFunc(nodes, func(n client.KnownPeer) bool { return n.PeeringID == "" && n.Card == nil })
 	}
-	faults, paired := peerFaults(nodes, away)
+	faults, paired := peerFaults(nodes, known.away)
 
 	var warnings []Warning
+	if known.partial {
+		clear(faults) // any peer may have a usable node on a later page
+		paired = true
+		warnings = append(warnings, unchecked(r, "nodes"))
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		warnings = append(warnings, fail("peers", "The peer %s: %s", name, faults[name]))
 	}
-	warnings = append(warnings, ofNodes(nodes, away, faults)...)
+	warnings = append(warnings, ofNodes(nodes, known.away, faults)...)
 
 	readsStats := r.May("runs:read") || r.views()
 	if paired && readsStats {
@@ -40,24 +47,41 @@ func readPeers(ctx context.Context, r Reader) ([]Warning, error) {
 	if !r.views() {
 		return warnings, nil
 	}
-	more, err := readPeerings(ctx, r.API)
+	more, err := readPeerings(ctx, r)
 	return append(warnings, more...), err
 }
 
-// readNodes returns all known nodes, except the nodes of ended peerings, and the addresses that
-// don't respond.
-func readNodes(ctx context.Context, api *client.Client) (nodes []client.KnownPeer, away []client.AwayPeer, err error) {
-	for page, err := range api.Peers().Pages(ctx) {
+// nodeList has the known nodes, and the addresses that don't respond.
+type nodeList struct {
+	nodes []client.KnownPeer
+	away  []client.AwayPeer
+	// partial says that further nodes weren't read.
+	partial bool
+}
+
+func readNodes(ctx context.Context, r Reader) (nodeList, error) {
+	var list nodeList
+	for page, err := range r.API.Peers().Pages(ctx) {
 		if err != nil {
-			return nil, nil, err
+			return list, err
 		}
 
-		nodes = append(nodes, page.Items...)
-		if away == nil {
-			_ = page.Beside("unreachable", &away) // the field is optional
+		list.nodes = append(list.nodes, page.Items...)
+		if list.away == nil {
+			_ = page.Beside("unreachable", &list.away) // the field is optional
+		}
+
+		if r.hasEnough(len(list.nodes)) {
+			list.partial = page.Next != ""
+			break
 		}
 	}
-	return slices.DeleteFunc(nodes, func(n client.KnownPeer) bool { return n.State == "revoked" }), away, nil
+	return list, nil
+}
+
+// unchecked returns the warning that a list is longer than the reader's MaxNodes.
+func unchecked(r Reader, items string) Warning {
+	return warn("peers", "Only the first %d %s were checked. To check all, run agentos status.", r.MaxNodes, items)
 }
 
 // peerFaults returns why no node of a peer can be used, by the peer's name.
@@ -138,9 +162,10 @@ func ofTargets(stats []client.RouteStats, faults map[string]string) (warnings []
 
 // readPeerings returns what only a platform administrator sees: requests to pair, and detached
 // peerings.
-func readPeerings(ctx context.Context, api *client.Client) (warnings []Warning, err error) {
+func readPeerings(ctx context.Context, r Reader) (warnings []Warning, err error) {
 	var requests []client.PeeringRequest
-	for page, err := range api.Peerings().Pages(ctx) {
+	count := 0
+	for page, err := range r.API.Peerings().Pages(ctx) {
 		if err != nil {
 			return warnings, err
 		}
@@ -153,11 +178,17 @@ func readPeerings(ctx context.Context, api *client.Client) (warnings []Warning, 
 		if requests == nil {
 			_ = page.Beside("requests", &requests) // the field is optional
 		}
+
+		count += len(page.Items)
+		if r.hasEnough(count) && page.Next != "" {
+			warnings = append(warnings, unchecked(r, "peerings"))
+			break
+		}
 	}
 
-	for _, r := range requests {
+	for _, request := range requests {
 		warnings = append(warnings,
-			warn("peers", "%s was introduced by %s, and asks to pair with you.", r.Organization, r.Via))
+			warn("peers", "%s was introduced by %s, and asks to pair with you.", request.Organization, request.Via))
 	}
 	return warnings, nil
 }
