@@ -128,8 +128,13 @@ test-packages = $(call run-tests,$(GOTEST) $(GROUP_FLAGS) $(filter-out $(UNCACHE
 quick:
 	$(call run-tests,$(GOTEST) $(TESTFLAGS) $(filter-out $(STARTERS),$(PRODUCT)))
 
+# These packages mostly wait, so they start first and the others run beside them. TestReadme reads the time that `test`
+# sets, and therefore runs although the cached results of the others are used.
+WAITING = ./node/nodetest ./storage/replica ./tests/readme
+MAIN    = $(filter $(MAIN_USES),$(SUITES) $(PRODUCT))
+
 test: build
-	$(call test-packages,$(filter $(MAIN_USES),$(SUITES) $(PRODUCT)))
+	$(call run-tests,AGENTOS_TEST_TIME="$$(date)" $(GOTEST) $(GROUP_FLAGS) $(WAITING) $(filter-out $(WAITING),$(MAIN)))
 	@echo "These tests cover clusters, forwarding, negotiation, tenants, the store and the README's commands."
 	@echo "Left to 'make test-all': agents, models, the HTTP API, the command line, the console and backups."
 

@@ -31,7 +31,7 @@ import (
 func TestMain(m *testing.M) {
 	// The tests mostly wait for timeouts, so more run at once than there are processors. The command
 	// line is parsed later, and overrides this.
-	_ = flag.Set("test.parallel", fmt.Sprint(max(5, runtime.GOMAXPROCS(0))))
+	_ = flag.Set("test.parallel", fmt.Sprint(max(8, runtime.GOMAXPROCS(0))))
 	goleak.VerifyTestMain(m)
 }
 

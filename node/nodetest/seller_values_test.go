@@ -228,6 +228,17 @@ func (tr trader) resolveCalls(t *testing.T, runID string) (read string) {
 // Requirements: B4, P5.
 func TestSellerValues(t *testing.T) {
 	t.Parallel()
+
+	var journals sync.WaitGroup // they mostly wait, so -parallel need not limit them
+	defer journals.Wait()
+	for _, journal := range []string{"withheld", "full"} {
+		journals.Go(func() {
+			t.Run(journal, func(t *testing.T) { testSellerValues(t, journal) })
+		})
+	}
+}
+
+func testSellerValues(t *testing.T, journal string) {
 	const all = "VALUES, GLUED, WRITTEN"
 	const restored = "VALUES, GLUED"
 	viaChild := func(directive string) string {
@@ -256,37 +267,35 @@ func TestSellerValues(t *testing.T) {
 	}
 
 	s := startNewSeller(t)
-	for _, journal := range []string{"withheld", "full"} {
-		agentID := "agt_" + journal
-		for who, buyer := range s.sellUnredacted(t, agentID, s.members, journal) {
-			for _, path := range paths {
-				t.Run(who+"/"+journal+"/"+path.name, func(t *testing.T) {
-					request := withClientTool("I am " + annAddress + "\n/call tool.bank {}\n" + path.directives)
-					request.OutputSchema = json.RawMessage(path.schema)
+	agentID := "agt_" + journal
+	for who, buyer := range s.sellUnredacted(t, agentID, s.members, journal) {
+		for _, path := range paths {
+			t.Run(who+"/"+path.name, func(t *testing.T) {
+				request := withClientTool("I am " + annAddress + "\n/call tool.bank {}\n" + path.directives)
+				request.OutputSchema = json.RawMessage(path.schema)
 
-					r, read := buyer.receive(t, agentID, request)
-					if leak := anySellerValue.FindStringIndex(read); leak != nil {
-						t.Errorf("the buyer has read %s, want no value of the seller", read[max(leak[0]-300, 0):leak[1]])
-					}
+				r, read := buyer.receive(t, agentID, request)
+				if leak := anySellerValue.FindStringIndex(read); leak != nil {
+					t.Errorf("the buyer has read %s, want no value of the seller", read[max(leak[0]-300, 0):leak[1]])
+				}
 
-					fails := path.name == "failed run"
-					if fails != (r.Error != nil) {
-						t.Fatalf("got the error %+v, want one: %t", r.Error, fails)
-					}
-					if got := s.tool.take(); path.toTool && !(strings.Contains(got, instructedKey) && strings.Contains(got, annAddress)) {
-						t.Errorf("the seller's tool got %s, want the values of both parties", got)
-					}
+				fails := path.name == "failed run"
+				if fails != (r.Error != nil) {
+					t.Fatalf("got the error %+v, want one: %t", r.Error, fails)
+				}
+				if got := s.tool.take(); path.toTool && !(strings.Contains(got, instructedKey) && strings.Contains(got, annAddress)) {
+					t.Errorf("the seller's tool got %s, want the values of both parties", got)
+				}
 
-					read = strings.ReplaceAll(read, "I am "+annAddress, "")
-					unseen := journal == "withheld" && path.toTool && !path.waits
-					if !unseen && !fails && !strings.Contains(read, annAddress) {
-						t.Errorf("the buyer has read %s, want its own address", read)
-					}
-					if resolved := strings.Contains(read, `"resolved":{`); resolved != path.waits {
-						t.Errorf("got %t for whether the buyer has resolved a call, want %t", resolved, path.waits)
-					}
-				})
-			}
+				read = strings.ReplaceAll(read, "I am "+annAddress, "")
+				unseen := journal == "withheld" && path.toTool && !path.waits
+				if !unseen && !fails && !strings.Contains(read, annAddress) {
+					t.Errorf("the buyer has read %s, want its own address", read)
+				}
+				if resolved := strings.Contains(read, `"resolved":{`); resolved != path.waits {
+					t.Errorf("got %t for whether the buyer has resolved a call, want %t", resolved, path.waits)
+				}
+			})
 		}
 	}
 }

@@ -35,6 +35,7 @@ var (
 // Requirements: O1.
 func TestReadme(t *testing.T) {
 	t.Parallel()
+	_ = os.Getenv("AGENTOS_TEST_TIME") // keeps the result out of Go's cache, which can't see what a child process reads
 	harness.Needs(t, "mount", "ip")
 	if !harness.InNamespace(t, suite.Binary(t), 15*time.Minute) {
 		return
