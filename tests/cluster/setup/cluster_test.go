@@ -238,6 +238,9 @@ func TestAdd_clusterFromUp(t *testing.T) {
 	a.await(up)
 	a.awaitVoters(2)
 	a.await(fmt.Sprintf(whoami, b.port)) // the member has finished its start
+
+	// The new node is added at a follower. Either node may have created the cluster: "up" asks them in turn.
+	a.run("agentos cluster transfer stk_a")
 	a.run("agentos cluster status", "stk_a (leader)")
 
 	c.receive(b.run("agentos cluster add --config " + a.etc + "/acme/stk_b.yaml " + c.host()))
