@@ -52,17 +52,18 @@ func (n *Node) keyring(key *trust.SealKey) *trust.Keyring {
 	return trust.NewKeyring(*key, n.sealKeys)
 }
 
-// rekeyStatus says how far this node has prepared for the pending seal key.
+// rekeyStatus says how far this node has prepared for the latest seal key.
 func (n *Node) rekeyStatus() cluster.RekeyStatus {
 	c := &n.cluster
-	pending, isPending := n.sealKeys().Pending()
-	if !isPending || c.credentials.seal == nil || !c.credentials.seal.Holds(pending.Generation) {
+	keys := n.sealKeys()
+	generation := keys.Latest()
+	if len(keys) == 0 || c.credentials.seal == nil || !c.credentials.seal.Holds(generation) {
 		return cluster.RekeyStatus{}
 	}
 
 	usesOwnList := c.current.Load() == nil
-	knowsNextKeys := usesOwnList && registry.AllPrepared(c.members.Load().Members(), pending.Generation)
-	return cluster.RekeyStatus{Generation: pending.Generation, KnowsNextKeys: knowsNextKeys}
+	knowsNextKeys := usesOwnList && registry.AllPrepared(c.members.Load().Members(), generation)
+	return cluster.RekeyStatus{Generation: generation, KnowsNextKeys: knowsNextKeys}
 }
 
 // nextKeyPrefix is followed by a generation of the seal key. Each generation gets a node key of its own,
@@ -79,12 +80,12 @@ func (n *Node) syncNodeKey(ctx context.Context) error {
 		return n.adoptNextKey(ctx, own)
 	}
 
-	generation := n.rekeyStatus().Generation
-	if generation == 0 {
+	pending, isPending := n.sealKeys().Pending()
+	if !isPending || n.rekeyStatus().Generation != pending.Generation {
 		return nil
 	}
 
-	_, _, err := n.recordNextKey(ctx, own, generation)
+	_, _, err := n.recordNextKey(ctx, own, pending.Generation)
 	return err
 }
 

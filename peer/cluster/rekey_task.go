@@ -15,9 +15,10 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// RekeyStatus says how far a member has prepared for the pending seal key.
+// RekeyStatus says how far a member has prepared for the latest seal key.
 type RekeyStatus struct {
-	// Generation is that of the pending key if the member has that key, and otherwise 0.
+	// Generation is that of the latest key if the member has that key, and otherwise 0. It stays
+	// after the switch, so that a member that hasn't seen the switch doesn't think the key is missing.
 	Generation int `json:"generation"`
 	// KnowsNextKeys says that the member accepts the next node keys of all members.
 	KnowsNextKeys bool `json:"knows_next_keys"`

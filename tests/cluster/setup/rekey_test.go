@@ -213,7 +213,9 @@ func (w *traders) followLeakSection() {
 			m.want(5, "agentos cluster add stk_x=127.0.0.1:1 --api-ca new-keys/api-ca.pem", "seal key is being replaced")
 			m.run(pageCommand(a, "new-keys/api.crt"), "200")
 		case name == "c":
-			newCA = fingerprintIn(output)
+			if newCA = fingerprintIn(output); newCA == "" {
+				w.t.Fatalf("the last member: got\n%s\nwant the new CA's fingerprint", output)
+			}
 			a.run(pageCommand(a, "new-keys/api.crt"), "303") // its key is still valid
 			w.globex.await("agentos peerings get acme | grep " + newCA)
 			stopLoad()
