@@ -29,7 +29,7 @@ components:
     TenantHeader:
       name: X-Tenant-Id
       in: header
-      description: Must be the credential's own tenant. Only a platform admin's service principal may name another. At most once.
+      description: "Must be the credential's own tenant. Only a platform admin's service principal may name another, or a holder of platform:read in the operations of viewers. At most once."
       schema: {$ref: "#/components/schemas/Name"}
     Prefer:
       name: Prefer
@@ -118,10 +118,10 @@ components:
       description: For the clients of model APIs, whether to repeat the request.
       schema: {type: boolean}
     IgnoredFields:
-      description: The fields of the request's body that mean nothing here, by their paths; at least the first ten, separated by commas.
+      description: The fields of the request's body that a compatible API has ignored, or that a route has withheld, by their paths and separated by commas.
       schema: {type: string}
     Edition:
-      description: Names the definition as it is now, for `If-Match`. Absent if it can't be changed, or before store version 5.
+      description: Names the definition as it is now, for `If-Match`. Absent if it can't be changed.
       schema: {type: string}
     Replayed:
       description: The answer is the one that was given to this idempotency key before.
@@ -348,6 +348,19 @@ components:
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
 
   schemas:
+    TargetVerdict:
+      type: object
+      description: Whether a run of the caller's tenant would get through to a target now. Recent failures are no part of it.
+      required: [code, message]
+      properties:
+        code:
+          type: string
+          description: >-
+            `ok`, or one of `not_paired`, `unknown_node`, `suspended`, `incompatible`, `no_grant`, `agent_missing`, `ledger_stopped`,
+            `data_class`, `region`, `run_options`, `unreachable`, `not_ready`, `terms_not_accepted`, `price_changed`, `offer_withdrawn`,
+            `budget_exhausted` and `grant_limit`. More may come.
+        message: {type: string, description: One sentence for people.}
+        remedy: {type: string, description: "The command that helps, if there is one."}
     BudgetCounter:
       type: object
       description: The state of one budget for one principal, user, agent or buyer in the current window, in USD.
@@ -402,10 +415,12 @@ components:
         - peers:read
         - offers:use
         - tenants:admin
+        - grants:write
+        - platform:read
         - platform:admin
     Role:
       type: string
-      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker, tenant_member, tenant_customer]
+      enum: [platform_admin, platform_viewer, tenant_admin, tenant_user, tenant_service, tenant_worker, tenant_member, tenant_customer]
     DataClassification:
       type: string
       description: "From open to closed: public < internal < confidential < restricted."
@@ -503,7 +518,7 @@ components:
       properties:
         code: {$ref: "#/components/schemas/ErrorCode"}
         message: {type: string, description: "What happened, and what to do next."}
-        retryable: {type: boolean, description: "Whether the same request may succeed later. Never true with `details.outcome: unknown`."}
+        retryable: {type: boolean, description: "Whether the same request may succeed later. Never true with `details.outcome: unknown` or `details.response_too_large`."}
         details: {type: object, additionalProperties: true, description: "`outcome: unknown`: the action may have had its effect; check first whether it did."}
         type: {type: string, description: "Paths in OpenAI's or Anthropic's format only: the kind of error as their clients know it."}
         param: {type: string, nullable: true, description: "Paths in OpenAI's or Anthropic's format only: the field at fault."}

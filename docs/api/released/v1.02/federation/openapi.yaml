@@ -16,7 +16,7 @@ info:
 
 
     Runs and their events are as Stack A's document tells them. What it says of bodies holds here too: unknown fields are
-    ignored, null counts as absent unless it is said otherwise, and a body holds at most 1 MiB (ingest 4 MiB, a peer's forward
+    refused, except between nodes, null counts as absent unless it is said otherwise, and a body holds at most 1 MiB (ingest 4 MiB, a peer's forward
     2 MiB), is nested at most 64 deep, and names nothing twice in one object. GET also answers HEAD at the API listener, where
     every path also stands below `/stack-b`.
 servers:
@@ -1443,7 +1443,7 @@ paths:
       description: >-
         Grants, offers and routes stay. Open runs between the two organisations fail with the reason `peer_restored`, the former cluster is
         refused, and new ledgers begin. With the present `cluster_id`, only stopped ledgers are replaced. 409 if the peering isn't active or
-        suspended; 409 `unsupported_capability` below store version 9, or if the other side's cluster lacked the feature `reattach`.
+        suspended; 409 `unsupported_capability` if the other side's cluster lacked the feature `reattach`.
         409 `conflict` with the reason `cluster_not_seen` if the other side hasn't shown that id; `details.seen` has those that it has shown.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
@@ -1494,8 +1494,7 @@ paths:
       summary: Replace the CA by which the other organisation's nodes are verified
       description: >-
         An organisation that replaces its CA tells its peers itself, also those that were away. This is for an operator who doesn't wait for that after a
-        leaked key, or whose peer was restored from a backup with another CA. Grants, runs and agreements stay. 409 if the peering isn't active or suspended, and
-        409 `unsupported_capability` while the cluster's store version is below 5.
+        leaked key, or whose peer was restored from a backup with another CA. Grants, runs and agreements stay. 409 if the peering isn't active or suspended.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -1542,7 +1541,7 @@ paths:
       operationId: peeringsIntroduce
       summary: Give or withdraw the consent to introductions
       description: >-
-        409 unless the peering is active or suspended, and 409 `unsupported_capability` below store version 9.
+        409 unless the peering is active or suspended.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -1956,6 +1955,227 @@ paths:
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/grants:
+    get:
+      operationId: grantsList
+      summary: List the tenant's grants to other organisations, with their offers
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/Cursor"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The grants, by id.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantsAnswer"}
+              examples:
+                one: {externalValue: examples/grants-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/grants/{organization}/{partner_tenant_id}:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+      - {$ref: "#/components/parameters/PartnerTenantId"}
+    get:
+      operationId: grantsGet
+      summary: Show a grant with its offers
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The grant.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantAnswer"}
+              examples:
+                one: {externalValue: examples/grants-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+    put:
+      operationId: grantsPut
+      summary: Create or replace a grant and its offers at once
+      description: >-
+        The put keeps the quotas and the class limit that it omits.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: grants:write
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+        - $ref: "#/components/parameters/PruneOffers"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/GrantPut"}
+            examples:
+              one: {externalValue: examples/grants-put.request.json}
+      responses:
+        "200":
+          description: The grant, replaced.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantAnswer"}
+              examples:
+                one: {externalValue: examples/grants-put.response.json}
+        "201":
+          description: The grant, new.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantAnswer"}
+              examples:
+                one: {externalValue: examples/grants-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+    delete:
+      operationId: grantsDelete
+      summary: Delete a grant and its offers
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: grants:write
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/grants/{organization}/{partner_tenant_id}:plan:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+      - {$ref: "#/components/parameters/PartnerTenantId"}
+    post:
+      operationId: grantsPlan
+      tags: [offers]
+      summary: Show what a put of a grant would change
+      description: Validates like the put, and stores nothing. The plan of a new grant needs the scope `grants:write`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "#/components/parameters/PruneOffers"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/GrantPut"}
+            examples:
+              one: {externalValue: examples/grants-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/grants-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
   /v1/federation/catalog:
     get:
@@ -2493,9 +2713,9 @@ paths:
       summary: Propose the amount that ends a line's dispute
       description: >-
         It replaces this side's earlier proposal for the line. Once the partner has proposed the same, both sign an adjustment line.
-        With a buyer in this cluster, it needs no second proposal, and can also lower an agreed line (store version 19).
+        With a buyer in this cluster, it needs no second proposal, and can also lower an agreed line.
         409 `conflict` for any other line that isn't disputed, if the line has been adjusted, if the ledger isn't open, or if it has 100 proposals;
-        409 `unsupported_capability` below store version 10, or without the feature `settlement`.
+        409 `unsupported_capability` without the feature `settlement`.
       tags: [receipts]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -2864,6 +3084,17 @@ components:
       in: path
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    PartnerTenantId:
+      name: partner_tenant_id
+      in: path
+      required: true
+      description: The buying tenant, at the other organisation.
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    PruneOffers:
+      name: prune
+      in: query
+      description: Withdraw the stored offers that the grant lacks. Without it, a missing offer is 409.
+      schema: {type: boolean, default: false}
     PeeringId:
       name: peering_id
       in: path
@@ -3184,6 +3415,7 @@ components:
         free_slots: {type: integer, minimum: 0, description: How many runs it said it could begin at once.}
         idle: {type: boolean, description: "Present if the peering is idle: the peer is polled only once a minute."}
         reason: {type: string, description: Why it is not reachable or not usable.}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
         card: {$ref: "#/components/schemas/SeenCard"}
         namesakes: {type: array, items: {type: string}, description: "The other peers, as `ORG/NODE`, to which the requested name applies."}
     Unreachable:
@@ -3319,8 +3551,8 @@ components:
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
         receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none, and a priced run is refused."}
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
-        buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`.}
-        refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`.}
+        buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`. A node applies them to every run with `settlement`.}
+        refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`. A node applies them to every run with `settlement`.}
         default_deadline: {type: boolean, default: false, description: "With the feature `time_limits`: the buyer hasn't chosen the deadline, so it doesn't count as the buyer's limit."}
         max_timeout_ms: {type: integer, format: int64, minimum: 0, description: "With `default_deadline`: the longest timeout that the origin adopts from `run.extended`. If it is absent or 0, the origin adopts none."}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
@@ -3335,6 +3567,7 @@ components:
         separate_memory: {type: boolean, default: false, description: "The brokered run may use memory that is separate for its first origin, and search named namespaces, without memory scopes in the token."}
         conversation: {type: object, nullable: true, additionalProperties: true, description: "Set if the run is a turn of a conversation. Its `earlier_run_ids` are up to 8 previous turns that the receiver has had, the latest first."}
         resume_of: {type: string, description: The ended run at the receiver that this one continues.}
+        backlog_exempt: {type: boolean, default: false, description: "The run is a child run, a resume, or the run of a schedule or a trigger. The receiver doesn't refuse it for overload."}
         check_approvals: {type: boolean, nullable: true, description: "`true`: `tooling` was written for this run, which is refused if an entry can have no effect."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
@@ -3692,18 +3925,23 @@ components:
         journal: {type: string, description: "`full` or `withheld`: what the caller sees of its runs. Absent means `full`."}
     GrantQuotas:
       type: object
+      description: A put keeps a limit that it omits, and null lifts the limit.
       properties:
-        max_concurrent_runs: {type: integer, format: int64, minimum: 0}
+        max_concurrent_runs: {type: integer, format: int64, minimum: 0, nullable: true, x-agentos-null: never-returned}
         budget:
           type: object
+          nullable: true
+          x-agentos-null: never-returned
           description: What all runs under the grant may cost per calendar window, in UTC.
           required: [max_cost_usd, window]
           properties:
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
             window: {type: string, enum: [minute, hour, day, month]}
-            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
+            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
         max_run_cost_usd:
           type: number
+          nullable: true
+          x-agentos-null: never-returned
           minimum: 0
           maximum: 1000000
           description: What one run may cost. With a budget, the default is the offer's cap, or else a hundredth of the budget.
@@ -3725,14 +3963,18 @@ components:
       type: object
       description: >-
         What the other organisation is to be let do for one of its tenants, as one of ours. A tenant of theirs is named once.
-      required: [tenant_id, local_tenant_id, scopes]
+        If `scopes`, `agents` or `journal` is omitted, a stored grant keeps its value.
+      required: [tenant_id, local_tenant_id]
       properties:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         local_tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         scopes:
           type: array
+          nullable: true
           maxItems: 64
-          description: Those that administer, or define what others use, can't be given.
+          description: >-
+            Those that administer, or define what others use, can't be given. A new grant gets `runs:create`, `runs:read`,
+            `runs:cancel` and `tools:invoke` by default.
           items:
             type: string
             enum:
@@ -3755,14 +3997,14 @@ components:
           type: array
           nullable: true
           maxItems: 1000
-          description: The agents that may be run; left out it sets no bound, empty it allows none.
-          items: {$ref: "../common.yaml#/components/schemas/Name"}
+          description: >-
+            The agents that may be run: `["*"]` allows all, and an empty list none. A new grant with `runs:create` must name them.
+          items: {type: string, pattern: '^([A-Za-z0-9._-]{1,128}|\*)$'}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         journal:
           type: string
           enum: [full, withheld]
-          default: full
-          description: With `withheld`, the caller gets the result of its runs, but not the host's tool calls, intermediate answers, models or costs.
+          description: With `withheld`, which is the default of a new grant, the caller gets the result of its runs, but not the host's tool calls, intermediate answers, models or costs.
     Peering:
       type: object
       required: [peering_id, organization, trust_domain, state, fingerprints, exports, imports, addresses, gossip, created_at, updated_at]
@@ -3841,6 +4083,7 @@ components:
         expect_fingerprint: {type: string, description: The fingerprint that the card must have.}
         url: {type: string, description: "The URL of this cluster's ingress, as for an invitation."}
         ttl_seconds: {type: integer, format: int64, minimum: 0, maximum: 604800, default: 604800, description: 0 is the default.}
+        allow_former_name: {type: boolean, default: false, description: "Allows an organisation that has a revoked peering's name but another CA, although it can then read the former peer's private memory."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -3852,6 +4095,7 @@ components:
         expect_fingerprint: {type: string, description: "The sender's fingerprint, as it has told it in another way; hex, with or without colons."}
         url: {type: string, description: "The URL of the sender's ingress, which replaces what its invitation names."}
         own_url: {type: string, description: "The URL of this cluster's ingress, for a sender that can't be reached."}
+        allow_former_name: {type: boolean, default: false, description: "Allows an organisation that has a revoked peering's name but another CA, although it can then read the former peer's private memory."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -3932,7 +4176,7 @@ components:
       type: object
       description: An invitation, when there is no token, or its acceptance.
       properties:
-        token: {type: string, description: "The text of an invitation, to accept it; goes with expect_fingerprint and url alone."}
+        token: {type: string, description: "The text of an invitation, to accept it; goes with expect_fingerprint, url and allow_former_name alone."}
         url:
           type: string
           description: >-
@@ -3943,6 +4187,7 @@ components:
           description: "What the inviter's CA must be, as its operator has told by another way; hex, with or without colons."
         peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
         ttl_seconds: {type: integer, format: int64, minimum: 0, maximum: 2592000, default: 86400, description: "How long the invitation is good; 0 is the default."}
+        allow_former_name: {type: boolean, default: false, description: "Allows an organisation that has a revoked peering's name but another CA, although it can then read the former peer's private memory."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -3976,7 +4221,7 @@ components:
       required: [peering, tenant_id, correlation_id]
       properties:
         peering: {$ref: "#/components/schemas/Peering"}
-        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance: addresses of this cluster that the other side probably can't dial. When the peering is read: lists of agents that the other side doesn't get."}
+        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance: addresses of this cluster that the other side probably can't dial. When the peering is read: lists of agents that the other side doesn't get, and the tenants that keep a revoked peer's data."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringsAnswer:
@@ -4115,6 +4360,7 @@ components:
         listed: {type: boolean, description: The agent's name is on this organisation's card.}
         description: {type: string, description: "The agent's description, which the buyer reads. Only in the response to a `POST`."}
         unavailable: {type: boolean, description: "Whether the buyer is told that runs will fail. Only when one offer is read, and in a list with `health`."}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
         granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4132,9 +4378,15 @@ components:
             model_ref: {type: string}
             organization: {$ref: "../common.yaml#/components/schemas/Name"}
             partner_tenant_id: {type: string, description: "The partner's tenant; when left out, the one with the id of ours."}
-            customer_id: {type: string, description: "Instead of `organization`: a tenant of this cluster, which is created with a key if it is new."}
+            customer_id: {type: string, description: "Instead of `organization`: a tenant of this cluster, which is created with a key if it is new. A new offer to it must have `terms`."}
             terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             from: {type: string, format: date-time, description: Announces the terms for this time.}
+            announced:
+              type: object
+              description: The stored offer's `announced`, unchanged. It keeps the announcement, which `terms` would withdraw.
+              properties:
+                terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+                from: {$ref: "../common.yaml#/components/schemas/Time"}
             journal: {type: string, enum: [withheld, full], description: A new offer is withheld when it is left out.}
             budget:
               type: object
@@ -4143,14 +4395,14 @@ components:
               properties:
                 max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
                 window: {type: string, enum: [minute, hour, day, month]}
-                lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
+                lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
             share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
             end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
             pseudonymous: {type: boolean, description: "Hides a buyer of this cluster from the seller's suppliers, under all of its offers. Left out, the setting stays; it is true for a new customer."}
-            follow_retention: {type: boolean, description: A customer's runs of the agent get the seller's retention period. Chat calls and runs with an idempotency key stay at least 24 hours.}
+            follow_retention: {type: boolean, description: A customer's runs of the agent get the seller's retention period. It is true for an offer that creates its customer. Chat calls and runs with an idempotency key stay at least 24 hours.}
             stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
-            fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}
+            fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for. It is true for a new offer."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
             keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
@@ -4186,6 +4438,77 @@ components:
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferAnnouncement:
+      type: object
+      required: [from, terms]
+      properties:
+        from: {type: string, description: "A date, which means midnight UTC, or a time in RFC 3339. Once it has passed, these terms are the offer's."}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+    OfferDefinition:
+      type: object
+      required: [agent_id, terms]
+      properties:
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/OfferAnnouncement"}
+        journal: {type: string, enum: [withheld, full], default: withheld}
+        listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
+        stream: {type: boolean, description: "Sends the text of answers while it is generated, also if the journal is withheld."}
+        fixed_schema: {type: boolean, default: true, description: Answers must also fit the agent's own output schema.}
+        shared_namespaces: {type: array, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "The namespaces of memory that the buyer's runs may share with other runs. If the agent shares another, the put is 409."}
+        keep_grant: {type: boolean, description: "Lets other grants allow the agent without an offer. A get and a list also report it while another grant does so."}
+    GrantDefinition:
+      type: object
+      description: A grant to one tenant of a peer, with its offers. A get and a list omit the values that are defaults.
+      required: [grant_id, tenant_id, etag]
+      properties:
+        grant_id: {type: string, description: "The buyer, as `ORGANISATION/TENANT`."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
+        scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
+        quotas: {$ref: "#/components/schemas/GrantQuotas"}
+        max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
+        offers: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "#/components/schemas/OfferDefinition"}, description: "Omitted or empty, there are none."}
+        managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set that the grant belongs to. A put that omits it keeps the stored name, and `none` removes the grant from its set."}
+        etag: {type: string, description: The ETag of the grant and its offers.}
+    GrantPut:
+      type: object
+      required: [grant]
+      properties:
+        grant:
+          type: object
+          properties:
+            grant_id: {type: string, description: "May be left out; else it is the one in the path."}
+            tenant_id: {type: string, description: "May be left out; else it is the caller's own."}
+            agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
+            scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
+            quotas: {$ref: "#/components/schemas/GrantQuotas"}
+            max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+            journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
+            offers: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "#/components/schemas/OfferDefinition"}, description: "Omitted or empty, there are none."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set that the grant belongs to. A put that omits it keeps the stored name, and `none` removes the grant from its set."}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
+    GrantAnswer:
+      type: object
+      required: [grant, tenant_id, correlation_id]
+      properties:
+        grant: {$ref: "#/components/schemas/GrantDefinition"}
+        warnings: {type: array, items: {type: string}, description: "After a put: the warnings and notices of its plan, and what fails in the runs under its offers."}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    GrantsAnswer:
+      type: object
+      required: [grants, next_cursor, tenant_id, correlation_id]
+      properties:
+        grants: {type: array, items: {$ref: "#/components/schemas/GrantDefinition"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     OfferDetails:
       type: object
       description: The seller's text, which has to be escaped for display.
@@ -4216,6 +4539,7 @@ components:
         details: {$ref: "#/components/schemas/OfferDetails"}
         unavailable: {type: boolean, description: "Whether the agent's runs are known to fail. Absent if the seller doesn't say."}
         timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
+        budget_resets_at: {type: string, format: date-time, description: "In capabilities, while the grant's budget has no room for a run under this offer."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]
@@ -4242,6 +4566,7 @@ components:
         timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
         route_id: {$ref: "../common.yaml#/components/schemas/Name"}
         accepted: {$ref: "../common.yaml#/components/schemas/Terms"}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
     CatalogAnswer:
       type: object
       required: [entries, next_cursor, tenant_id, correlation_id]
@@ -4265,15 +4590,15 @@ components:
           type: object
           properties:
             as_tool: {type: string, description: The id of a tool of kind `agent` to create.}
-            no_files: {type: boolean, default: false, description: The tool doesn't send the calling run's files.}
-            history: {type: boolean, default: false, description: The tool's calls in one run are a conversation.}
+            no_files: {type: boolean, description: "Whether the tool withholds the calling run's files. Omitted, a tool keeps its setting, and a new one sends no files to another organisation."}
+            history: {type: boolean, description: "The tool's calls in one run are a conversation. Left out, a tool keeps its setting, and a new one has none."}
             also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
             announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
             require_receipts: {type: boolean, description: Sets that member of the route.}
-            no_client_tools: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value."}
+            no_client_tools: {type: boolean, description: "Sets that member of the route. Omitted, the route keeps its value, which is `true` for a new route to another organisation."}
             on_failure: {type: string, enum: [none, avoid, replace], description: "Sets that field of the route. Omitted, the route keeps its value."}
-            restore_values: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value. It must not be set with `no_redact`."}
+            restore_values: {type: boolean, description: "Sets that member of the route. Omitted, the route keeps its value, which is `true` for a new route to another organisation. It must not be `true` with `no_redact`."}
             no_redact: {type: boolean, default: false}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
@@ -4357,7 +4682,7 @@ components:
         no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them."}
         adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
         restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions."}
-        redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
+        redact: {type: string, description: The ruleset that redacts what is sent to another organisation; empty or absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
         managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
@@ -4378,7 +4703,7 @@ components:
               maxItems: 16
               items:
                 type: object
-                description: A node, an organisation, a node of an organisation (both members), or this cluster. No two targets are the same.
+                description: A node, an organisation, a node of an organisation (both members), or this cluster. No two targets are the same. Without `max_data_classification`, a new target in another organisation gets `internal`.
                 properties:
                   stack_id: {type: string, description: "`NODE`, or `ORG/NODE`, which also sets `organization`."}
                   organization: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -4392,14 +4717,14 @@ components:
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
-            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Needs store version 20."}
-            adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
-            restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Needs store version 20."}
-            on_failure: {type: string, enum: [none, avoid, replace], description: "With `avoid`, a target that fails runs is ranked after the others. `replace` also replaces a forwarded run that fails there, and needs `repeatable` in all accepted terms. Omitted, it keeps its stored value. Needs store version 21."}
+            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Omitted, it keeps its stored value, and becomes `true` with the route's first target in another organisation."}
+            adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes. Omitted, it keeps its stored value, and becomes `true` with the route's first peer."}
+            restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Omitted, it keeps its stored value, and becomes `true` with the route's first target in another organisation."}
+            on_failure: {type: string, enum: [none, avoid, replace], description: "With `avoid`, a target that fails runs is ranked after the others. `replace` also replaces a forwarded run that fails there, and needs `repeatable` in all accepted terms. Omitted, it keeps its stored value, and is `avoid` for a new route."}
             slow_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "With `on_failure`: the time after which a run counts as a failure of its target, 100 and more, or 0 for no limit. Omitted, it keeps its stored value."}
-            sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Omitted, it keeps its stored value; without one, `on_failure` implies `session`. Needs store version 21."}
+            sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Omitted, it keeps its stored value, and is `session` for a new route."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
-            redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
+            redact: {type: string, description: "The id of a ruleset of the tenant, that redacts what is sent to another organisation, or empty for none. Omitted, it keeps its stored value, and a new target in another organisation gets `pol_default` if there is none."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
@@ -4461,6 +4786,7 @@ components:
         stack_id: {type: string, description: Empty for a place that nobody here knows.}
         organization: {type: string}
         chosen: {type: boolean}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
         reasons:
           type: array
           items:

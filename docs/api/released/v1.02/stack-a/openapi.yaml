@@ -4,7 +4,7 @@ info:
   version: "1.02"
   description: >-
     Agents, runs, their events, tools and memory; whether a node serves; and, under the tag `admin`, tenants, keys, quotas,
-    audit and the cluster. Unknown fields of a request are ignored; null counts as absent unless it is said otherwise. Beside
+    audit and the cluster. Unknown fields and query parameters are refused, except by MCP, A2A and triggers; null counts as absent unless it is said otherwise. Beside
     its noun any body may carry `auth` and `tenant_id`, which must agree with the credential (403), and `correlation_id` and
     `traceparent`, which count where the header is absent. A body holds at most 1 MiB, is nested at most 64 deep, and names
     nothing twice in one object. GET also answers HEAD. Every path also stands below `/stack-b`.
@@ -162,7 +162,7 @@ paths:
         - name: search
           in: query
           description: >-
-            Only runs that contain each of these words in their ids, partner, labels, input, output or error. A page examines at most
+            Only runs that contain each of these words, or phrases in quotation marks, in their ids, partner, labels, input, output or error. A page examines at most
             2,000 runs, so it may be empty and still have a cursor.
           schema: {type: string, maxLength: 256}
         - name: partner
@@ -1205,6 +1205,7 @@ paths:
         - apiKey: []
       x-agentos-scope: agents:write
       parameters:
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -1233,6 +1234,7 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1402,7 +1404,7 @@ paths:
       parameters:
         - name: keep_secrets
           in: query
-          description: Keep the secrets that the body has as `********`. The tool's URL and other connection settings must be unchanged.
+          description: Has no effect, because every put keeps the secrets that its body has as `********`, if the tool's URL and other connection settings are unchanged.
           schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
@@ -3100,6 +3102,56 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/memory/{ns}:batch:
+    post:
+      operationId: memoryBatch
+      tags: [memory]
+      summary: Put and delete many values of a namespace
+      description: >-
+        Applies the changes in their order, in one commit. It stops before a change that fails or that doesn't fit into the commit, and
+        `applied` says where. If the first change fails, the response is its error. It takes no idempotency key.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: memory:write
+      parameters:
+        - $ref: "#/components/parameters/Namespace"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MemoryBatch"}
+            examples:
+              batch: {externalValue: examples/memory-batch.request.json}
+      responses:
+        "200":
+          description: How many of the changes were applied.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemoryBatchAnswer"}
+              examples:
+                applied: {externalValue: examples/memory-batch.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/memory/{ns}:search:
     post:
       operationId: memorySearch
@@ -3510,7 +3562,7 @@ paths:
           in: query
           description: >-
             Also erases what the tenant's runs have left at its sellers in this cluster, even if the tenant was deleted before.
-            Statements stay. 409 `unsupported_capability` below store version 19.
+            Statements stay.
           schema: {type: boolean, default: false}
       responses:
         "202":
@@ -3744,9 +3796,9 @@ paths:
     put:
       operationId: quotasPut
       tags: [admin]
-      summary: Replace a tenant's quotas
+      summary: Set a tenant's quotas
       description: >-
-        Takes `platform:admin`. What is left out is unlimited.
+        Takes `platform:admin`. A limit that is left out stays, and null lifts it.
       security:
         - bearer: []
         - apiKey: []
@@ -4027,11 +4079,15 @@ paths:
           schema: {type: string, format: date-time}
         - name: action
           in: query
-          description: Only this action, such as `run.create`; with a dot at its end, such as `run.`, all that begin so.
+          description: Only this action, such as `run.create`; a first word, such as `run`, or a beginning with a dot at its end, such as `run.`, selects all that begin so.
           schema: {type: string}
         - name: principal_id
           in: query
           description: Only records of this principal.
+          schema: {type: string}
+        - name: peer
+          in: query
+          description: Only records of the runs that were offered to this organisation, and of what it has done here.
           schema: {type: string}
         - name: order
           in: query
@@ -4113,8 +4169,8 @@ paths:
       tags: [admin]
       summary: Say how long audit records are to be kept
       description: >-
-        Older records are deleted from the beginning of the chain. A signed record stands for them, which verifiers of earlier releases
-        don't know. What is left out means for ever.
+        Older records are deleted from the beginning of the chain. A signed record stands for them.
+        What is left out means for ever.
       security:
         - bearer: []
         - apiKey: []
@@ -4172,7 +4228,7 @@ paths:
       parameters:
         - name: brief
           in: query
-          description: Leave out `run_storage`, which takes longer the more tenants there are.
+          description: Leave out `run_storage`, which takes longer the more tenants there are, and the warnings about backups and model backends that fail.
           schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/Consistency"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
@@ -4299,7 +4355,7 @@ paths:
       summary: Replace the CA that signs the nodes' certificates
       description: >-
         The members get certificates of the new CA, and the peers are told; `ca` in the cluster says how far they are. The former CA is trusted until all have
-        followed. While it is, this changes nothing. 409 `unsupported_capability` while the store version is below 5, or if peers haven't said that they can
+        followed. While it is, this changes nothing. 409 `unsupported_capability` if peers haven't said that they can
         follow: `details.peerings` names them.
       security:
         - bearer: []
@@ -4602,6 +4658,43 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/admin/cluster/secrets:
+    get:
+      operationId: clusterSecretsList
+      tags: [admin]
+      summary: List the secrets that only their sources can replace, without their values
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: All secrets, administrators' keys first. The list has no pages.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterSecretList"}
+              examples:
+                secrets: {externalValue: examples/cluster-secrets-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
   /v1/admin/cluster/join-secrets:
     get:
       operationId: joinSecretsList
@@ -4645,8 +4738,6 @@ paths:
       operationId: joinSecretsCreate
       tags: [admin]
       summary: Make a secret with which named nodes join whenever they need to
-      description: >-
-        503 with `service` `version` while the leader runs a release without join secrets.
       security:
         - bearer: []
         - apiKey: []
@@ -4978,6 +5069,10 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
+        - name: brief
+          in: query
+          description: Use the results of recent probes, which are at most 30 seconds old, instead of asking each backend now.
+          schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/Consistency"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
@@ -5220,6 +5315,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -5251,6 +5347,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       requestBody:
         required: true
         content:
@@ -5277,6 +5374,7 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -5295,6 +5393,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       responses:
         "204":
           description: It is.
@@ -5308,6 +5407,7 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -5480,7 +5580,7 @@ paths:
       tags: [admin]
       summary: Have the cluster write backups to a place, by a schedule
       description: >-
-        A new place, or a new `secret_access_key`, gets a backup at once. If that fails within three seconds, the answer says why. The cluster has to use store version 5.
+        A new place, or a new `secret_access_key`, gets a backup at once. If that fails within three seconds, the answer says why.
       security:
         - bearer: []
         - apiKey: []
@@ -5652,7 +5752,7 @@ paths:
       tags: [admin]
       summary: Keep the bytes of new files in a bucket
       description: >-
-        The node first writes, reads and deletes an object there. The cluster has to use store version 13.
+        The node first writes, reads and deletes an object there.
       security:
         - bearer: []
         - apiKey: []
@@ -6022,6 +6122,46 @@ paths:
               schema: {$ref: "#/components/schemas/AdminSetupCreated"}
               examples:
                 one: {externalValue: examples/admin-setup.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/admin:rekey:
+    post:
+      operationId: adminRekey
+      tags: [admin]
+      summary: Announce the key that is to replace the seal key
+      description: >-
+        Served only by the socket `admin.sock` in a node's data directory, so no API key can call it. The cluster switches once the
+        settings of all members yield the key. Repeating the request is harmless. The audit log records `cluster.seal_key.announce`.
+      security: []
+      x-agentos-door: socket
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AdminRekey"}
+            examples:
+              one: {externalValue: examples/admin-rekey.request.json}
+      responses:
+        "200":
+          description: The key is announced, or in use.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AdminRekeyAnswer"}
+              examples:
+                one: {externalValue: examples/admin-rekey.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
@@ -6646,13 +6786,13 @@ components:
     KeepPaused:
       name: keep_paused
       in: query
-      description: A paused schedule stays paused. Otherwise a put resumes it.
+      description: A schedule that the node has paused stays paused, as one that a person has paused always does.
       schema: {type: boolean, default: false}
     Paused:
       name: paused
       in: query
-      description: The schedule is stored as paused, even if it is new or active.
-      schema: {type: boolean, default: false}
+      description: The schedule is stored as paused, even if it is new or active. With `false`, it is resumed, even if a person has paused it.
+      schema: {type: boolean}
     ScheduleId:
       name: schedule_id
       in: path
@@ -6782,7 +6922,7 @@ components:
             timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, x-agentos-default: 180000, description: "Counts from `created_at`."}
             max_steps: {type: integer, minimum: 1, maximum: 1000, x-agentos-default: 30}
             stream_events: {type: boolean, x-agentos-default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
-            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, x-agentos-default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
+            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How much time waiting for calls may add to `timeout_ms`. If neither of the two is given, nor the agent's `max_wait_ms`, waiting for people may add 24 hours."}
             max_parallel_calls: {type: integer, minimum: 1, maximum: 16, x-agentos-default: 1, description: How many tool calls of one answer may go on at a time.}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations the run and the runs below it may cross. With 2 or more, a partner's agent may subcontract."}
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: What the run and all runs below it may cost.}
@@ -6936,6 +7076,7 @@ components:
         approver_names: {type: object, additionalProperties: {type: string}, description: "Not in lists: the names of those who have resolved its calls, by principal id."}
         trigger_id: {type: string, description: The trigger whose event has started it.}
         retried_by: {type: string, description: The latest run that was created to do its work again.}
+        acted: {type: boolean, description: "A call that isn't repeatable has reached its tool, so a retry may repeat its effect. Lists lack it for runs from below store version 22."}
         resume_of: {type: string, description: The run that it continues.}
         input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
         buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
@@ -7263,7 +7404,19 @@ components:
               organization: {type: string}
               stack_id: {type: string}
         forwarded_from: {type: string, description: The organisation that forwarded it here.}
-        route_id: {type: string, description: The route that it was sent by.}
+        route_id: {type: string, description: "The route that has placed it, at a peer or in this cluster."}
+        passed_over:
+          type: array
+          description: The targets that the route prefers, and that were passed over or left. The organisation that a run came from doesn't get them.
+          items:
+            type: object
+            required: [organization, code, message, sent]
+            properties:
+              organization: {type: string}
+              seller_tenant_id: {type: string, description: Set if the target is another tenant of this cluster.}
+              code: {type: string, description: "Why, such as `price_changed` or `unreachable`. More codes may come."}
+              message: {type: string}
+              sent: {type: boolean, description: "The target was sent the run's input, or may have been."}
         phase: {type: string, enum: [held, offered, accepted], description: "How far the forwarding has come: not yet asked, asked, taken."}
         last_refusal:
           type: object
@@ -7274,8 +7427,9 @@ components:
             stack_id: {type: string}
             code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
             message: {type: string}
-            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why; `ledger_stopped` or `not_countersigned` if the peer takes no priced runs because of their receipts."}
+            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why; `ledger_stopped` or `not_countersigned` if the peer takes no priced runs because of their receipts; `unreachable` if it could not be reached."}
             permanent: {type: boolean, description: Asking it again would not help.}
+            unsent: {type: boolean, description: It has certainly got no byte of the run.}
             resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
         late_result:
           type: object
@@ -7323,6 +7477,7 @@ components:
       properties:
         name: {type: string, description: "`local`, `ORG`, `NODE` or `ORG/NODE`."}
         organization: {type: string, description: Set if the target is a peer.}
+        verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
         states:
           type: array
           items: {type: string}
@@ -7446,6 +7601,7 @@ components:
               stack_id: {type: string}
               organization: {type: string}
               chosen: {type: boolean}
+              verdict: {$ref: "../common.yaml#/components/schemas/TargetVerdict"}
               reasons:
                 type: array
                 items:
@@ -7944,6 +8100,7 @@ components:
         status: {type: string, enum: [ok, error, timeout, denied]}
         output: {x-agentos-untyped: any JSON, description: Any JSON; null when there is none.}
         truncated: {type: boolean, description: The output was longer than 256 KiB; here is its beginning.}
+        acted: {type: boolean, description: "The call isn't repeatable, and has reached its tool."}
         session_lost: {type: boolean, description: "The call was made in a new session with its MCP server, because the run's former one is gone."}
         images:
           type: array
@@ -8011,7 +8168,7 @@ components:
       properties:
         model_ref: {type: string}
         text: {type: string, description: What comes after the pieces before.}
-        offset: {type: integer, minimum: 0, description: "The number of UTF-8 bytes of the model call's text before `text`. Earlier releases omit it."}
+        offset: {type: integer, minimum: 0, description: "The number of UTF-8 bytes of the model call's text before `text`. A peer may omit it."}
     ModelCompletedPayload:
       type: object
       required: [model_ref, operation, status, usage, latency_ms, policy_outcome, route, output, error]
@@ -8107,6 +8264,7 @@ components:
       type: object
       required: [status, output]
       properties:
+        acted: {type: boolean, description: "Of a peer's run: it has had an effect."}
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
@@ -8121,6 +8279,7 @@ components:
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
         fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
+        acted: {type: boolean, description: "Of a peer's run: it has had an effect."}
         unreachable: {type: boolean, description: "Of a peer's run or a child run: it ended while nobody worked on a call that it waited for."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
@@ -8132,6 +8291,7 @@ components:
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
         fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
+        acted: {type: boolean, description: "Of a peer's run: it has had an effect."}
         unreachable: {type: boolean, description: "Of a peer's run or a child run: it ended while nobody worked on a call that it waited for."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
@@ -8145,7 +8305,7 @@ components:
         timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. A run that takes longer fails with `timeout`. `max_wait_ms` allows extra time for waiting. Default: `180000`."}
         max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. A run that needs more steps fails with `step_limit`. Default: `30`."}
         stream_events: {type: boolean, description: "With `false`, the model's text isn't streamed while it is being generated: the run has no `model.delta` events. Default: `true`."}
-        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How long a run may be paused, for example until a person approves a tool call or answers a question, before the waiting counts against `timeout_ms`. This default doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
+        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How long a run may be paused, for example until a person approves a tool call or answers a question, before the waiting counts against `timeout_ms`. This default doesn't apply to a request that sets its own `timeout_ms`. Left out: waiting for people may take 24 hours, and other waiting counts."}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one call at a time unless both organisations support pausing a forwarded run (the protocol feature `run_waiting`). Default: `1`."}
         max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many times in a row a run and its child runs may be forwarded to another organisation. If the field is not set, the limit is three. Within the limit, a partner's agent may subcontract (call an agent of a further organisation) only with your consent. Under an offer, the terms that you accepted must allow subcontracting. Without an offer, setting this field gives the consent."}
         max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs (the runs of agents that it calls), in US dollars. A run that can't afford its next model call fails with `quota_exceeded`. Default: no limit."}
@@ -8191,11 +8351,11 @@ components:
               type: object
               nullable: true
               additionalProperties: true
-              description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. An `output_schema` in the run's request replaces this schema. However, if you sell the agent through an offer that sets `fixed_schema`, the answer of a buyer's run must match both schemas."
+              description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. An `output_schema` in the run's request replaces this schema. However, if you sell the agent, the answer of a buyer's run must match both schemas, unless the offer has `fixed_schema: false`."
             temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             timezone: {type: string, description: "An IANA time zone, such as `Europe/Berlin`. If it is set, the current date in this zone is appended to the instructions."}
-            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share a memory, the key-value store that the built-in tools `tool.kv.get` and `tool.kv.put` read and write. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, without which a run can't use the memory. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: the runs of all the tenant's agents that have this setting."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], description: "Which runs share a memory, the key-value store that the built-in tools `tool.kv.get` and `tool.kv.put` read and write. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, without which a run can't use the memory. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: the runs of all the tenant's agents that have this setting. Left out: a run with a `context.user_id` writes to that user's memory, and reads there and then in the tenant's; other runs use the tenant's."}
             summarize_context: {type: boolean, description: "When a run's messages no longer fit the model's context window, the node trims older messages. With `true`, the model summarises the trimmed part. Each summary counts towards the run's `max_steps`. Default: `false`."}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
@@ -8242,7 +8402,7 @@ components:
         temperature: {type: number, minimum: 0, maximum: 2}
         reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max]}
         timezone: {type: string, description: The time zone in which its model is told the date.}
-        memory_owner: {type: string, enum: [run, user, agent, partner], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
+        memory_owner: {type: string, enum: [run, user, agent, partner, tenant], description: "Whose memory the built-in tools of its runs use. Left out: that of a run's user, or else the tenant's."}
         summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
@@ -8452,7 +8612,7 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "The settings that depend on the tool's `kind`, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. Fields that belong to other kinds of tool are ignored, whatever their values. The exception is a `rest` tool, which is refused if it has such fields."
+      description: "The settings that depend on the tool's `kind`, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. Fields that belong to other kinds of tool are refused. Except for a `rest` tool, they may be present if they are empty."
       properties:
         queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` if the server is reached through a tool worker (a program on your machine): the name of the queue from which workers fetch the calls. The name has 1 to 128 letters, digits, `.`, `_` and `-`."}
         agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
@@ -8460,7 +8620,7 @@ components:
         history: {type: boolean, nullable: true, description: "For `agent`: with `true`, the tool's calls within one run form one conversation, so the called agent sees the earlier calls and its answers. Default: `false`."}
         organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the called agent's run."}
         output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the called agent's answer must match. The schema may be up to 64 KiB, and doesn't count towards the size limit of `config`."}
-        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card (its published description). The URL must not contain a user or password. A private address must be in the node setting `tool-networks`."}
+        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card (its published description). The URL must not contain a user or password. Responses mask a key in its query or path, and a put that returns the mask keeps the key. A private address must be in the node setting `tool-networks`."}
         signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object
@@ -8481,7 +8641,7 @@ components:
         region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run whose data must stay in a region can call the tool only if the two regions are the same."}
         allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: the hosts, besides the host of `url`, to which the agent's card (its published description) may direct calls. Write each as `host` or `host:port`. These hosts receive the `headers` too."}
         card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. The agent's card (its published description) must have a signature that one of these keys verifies."}
-        failed_is_crash: {type: boolean, nullable: true, description: "For `a2a`: with `true`, every task that the agent ends in the state `failed` counts as a crash, so a buyer doesn't read its text and pays no fee. Otherwise, a failed task's text counts as an explanation for the buyer, unless the node recognises it as an exception. Default: `false`."}
+        failed_is_crash: {type: boolean, nullable: true, description: "For `a2a`: every task that the agent ends in the state `failed` counts as a crash, so a buyer doesn't read its text and pays no fee. With `false`, a failed task's text counts as an explanation for the buyer, unless the node recognises it as an exception. Default: `true`."}
         share_memory: {type: boolean, nullable: true, description: "For `a2a`: with `true`, a buyer's messages have no `resourceId` in their metadata, so all buyers share the memory of an agent that keeps one for each resource, as Mastra does. Default: `false`."}
         stateless: {type: boolean, nullable: true, description: "For `a2a`: with `true`, each turn of a conversation has a new context at the agent, and the earlier messages as a second text part. Use it for an agent that remembers nothing. Default: `false`."}
         repeat_message: {type: boolean, nullable: true, description: "For `a2a`: with `true`, the text part with the earlier messages ends with the new message. Use it for an agent that reads only the last text part. Default: `false`."}
@@ -8712,7 +8872,7 @@ components:
             state: {type: string, enum: [valid, required, failing]}
             reason: {type: string}
             ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
-        warnings: {type: array, items: {type: string}, description: "Whether calls can leave without a route. After a put or a login, also what else may be wrong, such as parts of `input_schema` that inputs are not checked against."}
+        warnings: {type: array, items: {type: string}, description: "What may be wrong with the tool's secrets. After a put or a login, also what else may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:
@@ -8814,7 +8974,7 @@ components:
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
-        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, a trigger's tools that need no approval, and approvals without `max_wait_ms`. After a resume: an owner that lacks the rights for the runs."}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, and a trigger's tools that need no approval. After a resume: an owner that lacks the rights for the runs."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:
@@ -8866,8 +9026,11 @@ components:
         events: {type: array, items: {$ref: "#/components/schemas/WebhookEvent"}}
         agent_ids: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Name"}}
         labels: {type: object, additionalProperties: {type: string}}
-        status: {type: string, enum: [active, paused], description: "A paused webhook is told of nothing until it is put again."}
+        status: {type: string, enum: [active, paused], description: "The events of a paused webhook are held, and sent when it is put again."}
         paused_because: {type: string}
+        dropped_events: {type: integer, format: int64, description: "How many events were lost during pauses, because 10,000 deliveries were pending. A put of an active webhook resets it."}
+        dropped_since: {type: string, format: date-time, description: When the first of those events was lost.}
+        drops_events: {type: boolean, description: "Present while the webhook is paused and the cluster's upgrade to store version 22 isn't final. Its events are then lost, and not counted."}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}
@@ -9049,6 +9212,32 @@ components:
           nullable: true
           description: What it can be filtered by, at most 16 KiB.
           additionalProperties: true
+    MemoryChange:
+      type: object
+      description: A put, which has `value`, or a delete, which has only `key` and `delete`.
+      required: [key]
+      properties:
+        key: {type: string, pattern: "^[A-Za-z0-9._-]{1,256}$"}
+        value: {x-agentos-untyped: any JSON, description: "Any JSON, null too, at most 256 KiB."}
+        metadata:
+          type: object
+          nullable: true
+          description: What it can be filtered by, at most 16 KiB.
+          additionalProperties: true
+        only_new: {type: boolean, description: The put is 409 if the key has a value.}
+        delete: {type: boolean, description: "Deletes the key's value, if it has one."}
+    MemoryBatch:
+      type: object
+      required: [changes]
+      properties:
+        changes: {type: array, minItems: 1, maxItems: 1000, items: {$ref: "#/components/schemas/MemoryChange"}}
+    MemoryBatchAnswer:
+      type: object
+      required: [applied, tenant_id, correlation_id]
+      properties:
+        applied: {type: integer, minimum: 1, description: How many of the first changes were applied. Send the rest again.}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
     Memory:
       type: object
       required: [tenant_id, namespace, key, value, metadata, created_at, updated_at]
@@ -9164,7 +9353,7 @@ components:
             tenant_id: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: One is made up when it is left out.}
             name: {type: string, minLength: 1, maxLength: 256, description: The id when it is left out.}
             plan_tier: {type: string, enum: [demo, standard, enterprise], default: standard}
-            default_policy_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", default: pol_default}
+            default_policy_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", default: pol_reversible}
             entitlements: {$ref: "#/components/schemas/EntitlementsChange"}
             quotas: {$ref: "#/components/schemas/QuotasChange"}
             metadata: {$ref: "#/components/schemas/TenantMetadataChange"}
@@ -9479,7 +9668,7 @@ components:
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
-        issued_by: {type: string, description: The principal that issued the key. Absent for keys from before store version 20.}
+        issued_by: {type: string, description: The principal that issued the key. Absent for old keys that have no record of it.}
         rotated_by: {type: array, items: {type: string}, description: The principals that got one of its current secrets by rotating it.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -9497,7 +9686,7 @@ components:
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
-        issued_by: {type: string, description: The principal that issued the key. Absent for keys from before store version 20.}
+        issued_by: {type: string, description: The principal that issued the key. Absent for old keys that have no record of it.}
         rotated_by: {type: array, items: {type: string}, description: The principals that got one of its current secrets by rotating it.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -9547,6 +9736,22 @@ components:
           maxItems: 32
           items: {type: string, maxLength: 255}
           description: "For the audit log; at most 255 bytes each."
+    AdminRekey:
+      type: object
+      required: [seal_key]
+      properties:
+        seal_key: {type: string, description: "The new seal key: 32 bytes in base64."}
+        force: {type: boolean, description: "Abandon another announced key, and proceed although a peer can't follow a new CA, or the CA is a company's."}
+        issue_join_secret: {type: boolean, description: "Return a new join secret of this node, unless `join_secret_id` is one of the new key."}
+        join_secret_id: {type: string, description: The id of the node's present join secret.}
+    AdminRekeyAnswer:
+      type: object
+      required: [fingerprint, loaded, correlation_id]
+      properties:
+        fingerprint: {type: string, description: Of the new seal key.}
+        loaded: {type: boolean, description: The node's own settings yield the key.}
+        join_secret: {type: string, description: A secret with which this node can join again. It is returned only once.}
+        correlation_id: {type: string}
     AdminSetupCreated:
       type: object
       required: [expires_at, correlation_id]
@@ -9619,6 +9824,11 @@ components:
           type: array
           items: {type: string, pattern: "^[0-9a-f]{64}$"}
           description: "Those of CAs that the organisation has replaced, and whose nodes may have signed before. Missing if there are none."
+        omitted_actions:
+          type: array
+          items: {type: string}
+          description: The prefixes of the actions that a viewer may not read in a tenant's log. Missing if the caller reads the whole log.
+        warnings: {type: array, items: {type: string}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     AuditRetentionPut:
@@ -9694,6 +9904,48 @@ components:
           properties:
             allow: {type: array, items: {type: string}, description: "What the drill may use, such as `models`."}
         ca: {$ref: "#/components/schemas/ClusterCA"}
+        seal_key: {$ref: "#/components/schemas/ClusterSealKey"}
+    ClusterSealKey:
+      type: object
+      description: The fingerprints of the keys that encrypt the cluster's secrets. Missing while this node doesn't know them.
+      required: [fingerprint, former, exposed, old_node_keys]
+      properties:
+        fingerprint: {type: string, description: Of the key in use.}
+        former:
+          type: array
+          description: "The keys that were replaced, the latest first. Only a backup from before `replaced_at` needs one."
+          items:
+            type: object
+            required: [fingerprint, replaced_at]
+            properties:
+              fingerprint: {type: string}
+              replaced_at: {type: string, format: date-time, pattern: "Z$"}
+        next:
+          type: object
+          description: The announced key. Missing if there is none.
+          required: [fingerprint, waits_for]
+          properties:
+            fingerprint: {type: string}
+            waits_for: {type: array, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "Members that lack the key, or don't respond."}
+        exposed: {type: array, items: {type: string}, description: "What a former key still decrypts, and the leader is replacing: `ca` and `gossip_key`."}
+        old_node_keys: {type: array, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: Members whose private key from before the switch still admits them.}
+    ClusterSecretList:
+      type: object
+      required: [secrets, correlation_id]
+      properties:
+        secrets: {type: array, items: {$ref: "#/components/schemas/ListedSecret"}}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ListedSecret:
+      type: object
+      required: [kind, id, exposed, replace]
+      properties:
+        tenant_id: {type: string, description: Missing for a secret of the whole cluster.}
+        kind: {type: string, description: "Such as `admin_key`, `backend_key` or `webhook`. More kinds may come."}
+        id: {type: string, description: Of the record or the setting that has the secret.}
+        count: {type: integer, description: The number of personal logins that the row stands for.}
+        exposed: {type: boolean, description: Whoever had the machines before the seal key was last replaced may know the secret.}
+        replace: {type: string, description: How to replace the secret.}
     ClusterCA:
       type: object
       description: The CA that signs the certificates of the organisation's nodes. Missing while this node doesn't know it.
@@ -9971,7 +10223,7 @@ components:
           additionalProperties: true
           description: >-
             The provider's own fields, which are added to each chat request of the model; at most 16 KiB. The node's own fields
-            win. It must not set the model, the number of answers or the output limit. Needs store version 19.
+            win. It must not set the model, the number of answers or the output limit.
     BackendPut:
       type: object
       required: [backend]
@@ -9992,7 +10244,7 @@ components:
               additionalProperties: {type: string}
               description: "Sent with every request. The values are encrypted and never shown. Left out: the headers before it, if the server is the same; an empty object removes them."
             ca_pem: {type: string, nullable: true, description: "Certificates of authorities that are trusted for this backend beside the node's. Left out: those before it, if the server is the same; an empty text removes them."}
-            exclusive: {type: boolean, nullable: true, description: "Whether only the backend's tenants can use it. With it, `tenants` replace the previous ones. Left out: as before, and `tenants` are added."}
+            exclusive: {type: boolean, nullable: true, description: "Whether only the backend's tenants can use it. With it, `tenants` replace the previous ones. Left out: true for a new backend with `tenants`; otherwise as before, and `tenants` are added."}
             idle_timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long the server may be silent during a call; 10 minutes when left out."}
             model_settings:
               type: object
@@ -10039,6 +10291,8 @@ components:
         tier: {type: string}
         set: {type: boolean, description: "An operator has decided on the models. Otherwise each connected backend serves the tier by one model."}
         models: {type: array, items: {type: string}, description: "With their backends, in the order in which they are tried."}
+        chat_models: {type: array, items: {type: string}, description: "In a list, the models that chat calls use: those of `models`, or else the built-in model."}
+        embedding_models: {type: array, items: {type: string}, description: "The same for embeddings."}
         canary: {$ref: "#/components/schemas/Canary"}
     Canary:
       type: object
@@ -10138,7 +10392,7 @@ components:
                 admin_console_url:
                   type: string
                   maxLength: 1024
-                  description: "Where browsers find the console of the admin listener, such as `https://127.0.0.1:8424`. Left out: a sign-in there ends at `console_url`. Needs store version 21."
+                  description: "Where browsers find the console of the admin listener, such as `https://127.0.0.1:8424`. Left out: a sign-in there ends at `console_url`."
                 scopes:
                   type: array
                   nullable: true
@@ -10325,7 +10579,7 @@ components:
                 kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
             every_seconds: {type: integer, format: int64, minimum: 60, maximum: 2678400, default: 86400}
             at: {type: string, default: "00:00", description: The time of day in UTC from which the intervals are counted.}
-            keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. Without `keep_last` and `keep_days`, 14."}
+            keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. A put keeps the stored value if it omits the field. A new target without `keep_last` and `keep_days` keeps 14."}
             keep_days: {type: integer, minimum: 0, maximum: 10000, default: 0, description: For how many days they are kept; 0 sets no limit.}
             incremental: {type: boolean, default: false, description: "Store each file of the file bucket once, beside the backups, instead of in each."}
     BackupTarget:
@@ -10375,6 +10629,7 @@ components:
             bytes: {type: integer, format: int64}
             index: {type: integer, format: int64}
             duration_ms: {type: integer, format: int64}
+            versioned: {type: boolean, description: "The bucket keeps deleted backups as old versions, unless a lifecycle rule removes them."}
             expiry_failure: {type: string, description: Why older backups could not be deleted afterwards.}
             expiry_conflict: {type: boolean, description: True if the cause is a conflict with another copy of the cluster.}
         last_failure:
@@ -10421,7 +10676,7 @@ components:
                 bucket: {type: string}
                 prefix: {type: string, maxLength: 512, default: "", description: "What the names of the objects begin with, such as `acme/`."}
                 access_key_id: {type: string}
-                secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Required with `access_key_id`."}
+                secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Left out, the stored one is kept, unless endpoint or access_key_id change."}
                 session_token: {type: string, maxLength: 8192, description: "Of a temporary access key. It goes with `secret_access_key`, and is treated like it."}
                 credentials: {type: string, enum: [environment, web_identity], description: "Each member's own credentials, in place of an access key."}
                 encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
@@ -10526,12 +10781,12 @@ components:
               maxProperties: 10000
               additionalProperties:
                 type: object
-                description: An entry without a price for input or output is refused, unless it is one of LiteLLM's list.
+                description: An entry that lacks the price of input or of output is refused, unless it is one of LiteLLM's list. Only such an entry may have further fields.
                 properties:
-                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, x-agentos-default: 0, description: Left out beside a price for output it is the same as that.}
+                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, description: Required unless `input_cost_per_token` is given.}
                   cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   cache_write_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
-                  output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0}
+                  output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, description: Required unless `output_cost_per_token` is given.}
                   long_context:
                     type: array
                     nullable: true

@@ -5,7 +5,7 @@ info:
   description: >-
     Governed access to models: chat and embeddings in OpenAI's wire format, the same in an envelope of its own, the models that
     a tenant may use, policy, and what was spent. Every call passes policy, budget, route, provider, policy and meter, in this
-    order. Unknown fields of a request are ignored; null counts as absent unless it is said otherwise.
+    order. Unknown fields and query parameters are refused, except in the formats of OpenAI and Anthropic; null counts as absent unless it is said otherwise.
 servers:
   - url: /
     description: A node's API.
@@ -937,6 +937,10 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
+        - name: tenant_id
+          in: query
+          description: Whose usage to report; left out, the caller's tenant. Only a platform administrator may name another tenant.
+          schema: {type: string}
         - name: window
           in: query
           description: The books are kept by day.
@@ -1243,8 +1247,8 @@ components:
       name: Idempotency-Key
       in: header
       description: >-
-        Stands for the `request_id` of a call that has none. An answer of a model is not kept and not replayed, but the same
-        request of the same principal under the same id is billed once within 10 minutes.
+        Stands for the `request_id` of a call that has none. An answer of a model is not kept and not replayed, so each
+        repetition is a new call, and counts.
       schema: {type: string, minLength: 1, maxLength: 256}
 
   headers:
@@ -1381,7 +1385,7 @@ components:
           maxItems: 1
           items: {type: string, enum: [text]}
         service_tier: {type: string, enum: [auto, default], nullable: true}
-        request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
+        request_id: {type: string, nullable: true, description: "AgentOS's own: identifies the call. A repetition is a new call, and counts."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -1713,7 +1717,7 @@ components:
           nullable: true
           description: '`base64` is the vector as little-endian 32-bit floats.'
         dimensions: {type: integer, minimum: 1, nullable: true, description: "Asks for shorter vectors. More than the model has is 400."}
-        request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
+        request_id: {type: string, nullable: true, description: "AgentOS's own: identifies the call. A repetition is a new call, and counts."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -1974,7 +1978,7 @@ components:
         top_logprobs: {type: integer, enum: [0], nullable: true}
         presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
         frequency_penalty: {type: number, nullable: true, description: "From -2 to 2."}
-        request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
+        request_id: {type: string, nullable: true, description: "AgentOS's own: identifies the call. A repetition is a new call, and counts."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -2168,7 +2172,7 @@ components:
       type: object
       required: [operation, input]
       properties:
-        request_id: {type: string, nullable: true, description: "Left out, one is made. The same request under the same id within 10 minutes is billed once."}
+        request_id: {type: string, nullable: true, description: "Left out, one is made. A repetition is a new call, and counts."}
         operation: {$ref: "#/components/schemas/Capability"}
         model_ref: {type: string, default: "tier:fast", nullable: true, description: "A model_ref."}
         requirements: {$ref: "#/components/schemas/Requirements"}
@@ -2469,7 +2473,7 @@ components:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. Other values, such as names, pass; docs/reference/governance.md#redaction lists them."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. When left out, a new ruleset gets all types, and a stored one keeps its list. Other values, such as names, pass; docs/reference/governance.md#redaction lists them."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
@@ -2543,7 +2547,7 @@ components:
       required: [ruleset, tenant_id, correlation_id]
       properties:
         ruleset: {$ref: "#/components/schemas/Ruleset"}
-        warnings: {type: array, items: {type: string}, description: "The patterns that contain a backspace or end with a line break."}
+        warnings: {type: array, items: {type: string}, description: "The stored patterns that contain a backspace or end with a line break. A put refuses such patterns."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     RulesetList:
@@ -2613,7 +2617,7 @@ components:
         max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: Zero refuses all paid calls.}
         window: {type: string, enum: [minute, hour, day, month, none], description: "With `none`, only runs are limited, and the amount is 0."}
         max_concurrent_runs: {type: integer, format: int64, minimum: 0, description: Only for a principal or a buyer.}
-        lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
+        lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     BudgetPut:
@@ -2630,7 +2634,7 @@ components:
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: Zero refuses all paid calls.}
             window: {type: string, enum: [minute, hour, day, month, none], description: "With `none`, only runs are limited, and the amount is 0."}
             max_concurrent_runs: {type: integer, format: int64, minimum: 0, description: Only for a principal or a buyer.}
-            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
+            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
     BudgetAnswer:
       type: object
       required: [budget, tenant_id, correlation_id]
