@@ -18,7 +18,7 @@ import (
 // Set by the linker, see the Makefile.
 var (
 	// version names the release that this source becomes. Raise it after each release (docs/releasing.md).
-	version   = "1.02.0-preview.10"
+	version   = "1.02.0-preview.11"
 	gitSHA    = ""
 	timestamp = ""
 	// storeVersion is the highest store version that this binary supports, if that isn't the code's own: upgrade tests set it to

@@ -2,7 +2,7 @@
 # the directory keys, and how to create the cluster.
 name: agentos
 x-node: &node
-  image: agentos:1.02.0-preview.10
+  image: agentos:1.02.0-preview.11
   command: node run
   restart: unless-stopped
   stop_grace_period: 60s

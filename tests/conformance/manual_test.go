@@ -3,6 +3,7 @@ package conformance_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -26,18 +27,30 @@ func TestManual_UsesEveryPicture(t *testing.T) {
 	}
 }
 
-// TestManual_BeginsWithChangedDefaults keeps one table of the changed defaults at the start of the next
-// release's changelog and of its upgrade notes. Directly after a release, neither section exists.
+// TestManual_BeginsWithChangedDefaults keeps a release's table of changed defaults in one place: at the
+// start of its upgrade notes. The changelog links there.
 func TestManual_BeginsWithChangedDefaults(t *testing.T) {
 	const header = "| what changes | who is affected | to keep the former behaviour |\n"
-	changelog := firstParagraph(t, "CHANGELOG.md", "## Unreleased")
-	notes := firstParagraph(t, "docs/how-to/upgrade.md", "### Upgrading to the next release")
+	tables := regexp.MustCompile(regexp.QuoteMeta(header))
+	leading := regexp.MustCompile(`(?m)^#+ Upgrading to .*\n\n` + regexp.QuoteMeta(header))
 
-	if changelog != notes {
-		t.Errorf("the changelog begins with:\n%s\n\nbut the upgrade notes begin with:\n%s", changelog, notes)
+	found := 0
+	for _, page := range []string{"CHANGELOG.md", "docs/how-to/upgrade.md", "docs/upgrade-notes.md"} {
+		text, err := mustTree(t).Read(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := len(tables.FindAll(text, -1))
+		want := len(leading.FindAll(text, -1))
+		if got != want {
+			t.Errorf("%s has %d tables of changed defaults, want only the %d that begin upgrade notes", page, got, want)
+		}
+		found += got
 	}
-	if changelog != "" && !strings.HasPrefix(changelog, header) {
-		t.Errorf("the changelog begins with %q, want a table with the header %q", changelog, header)
+
+	if found == 0 {
+		t.Errorf("got no table with the header %q, want at least that of Preview 10", header)
 	}
 }
 
@@ -61,19 +74,6 @@ func TestManual_ReferenceIsShort(t *testing.T) {
 	if words > 56_000 {
 		t.Errorf("the reference has %d words, want at most 56,000", words)
 	}
-}
-
-// firstParagraph returns the paragraph or the table below a heading, or "" if the page lacks the heading.
-func firstParagraph(tb testing.TB, page, heading string) string {
-	tb.Helper()
-	text, err := mustTree(tb).Read(page)
-	if err != nil {
-		tb.Fatal(err)
-	}
-
-	_, section, _ := strings.Cut(string(text), "\n"+heading+"\n\n")
-	paragraph, _, _ := strings.Cut(section, "\n\n")
-	return paragraph
 }
 
 // TestManual_ChecksNameThePlace shows that each of these checks can fail.

@@ -4,4 +4,4 @@ kind: Component
 images:
   - name: agentos
     newName: agentos # in your registry
-    newTag: 1.02.0-preview.10
+    newTag: 1.02.0-preview.11

@@ -15,7 +15,7 @@ import (
 )
 
 // guidePackage is the name under which the guides install the deb.
-const guidePackage = "agentos-1.02.0-preview.10-linux-amd64.deb"
+const guidePackage = "agentos-1.02.0-preview.11-linux-amd64.deb"
 
 var memberNames = []string{"a", "b", "c"}
 
