@@ -4965,7 +4965,7 @@ paths:
       tags: [admin]
       summary: Accept the tokens of an issuer, or change what they may do
       description: >-
-        Every node uses it at once. It is stored also while it does not answer; `warnings` says so. 409 `unsupported_capability` while a member of the cluster can't read what is stored.
+        Every node uses it at once. It is stored also while it does not answer; `warnings` says so.
       security:
         - bearer: []
         - apiKey: []
@@ -5148,7 +5148,7 @@ paths:
       tags: [admin]
       summary: Connect a model backend, or change it
       description: >-
-        The node asks the server for its models first, and stores nothing if that fails. Every node uses the backend at once. 409 `unsupported_capability` while a member of the cluster can't read what is stored.
+        The node asks the server for its models first, and stores nothing if that fails. Every node uses the backend at once.
       security:
         - bearer: []
         - apiKey: []
@@ -7076,7 +7076,7 @@ components:
         approver_names: {type: object, additionalProperties: {type: string}, description: "Not in lists: the names of those who have resolved its calls, by principal id."}
         trigger_id: {type: string, description: The trigger whose event has started it.}
         retried_by: {type: string, description: The latest run that was created to do its work again.}
-        acted: {type: boolean, description: "A call that isn't repeatable has reached its tool, so a retry may repeat its effect. Lists lack it for runs from below store version 22."}
+        acted: {type: boolean, description: "A call that isn't repeatable has reached its tool, so a retry may repeat its effect. Lists lack it for runs that were stored without it."}
         resume_of: {type: string, description: The run that it continues.}
         input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
         buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
@@ -9030,7 +9030,7 @@ components:
         paused_because: {type: string}
         dropped_events: {type: integer, format: int64, description: "How many events were lost during pauses, because 10,000 deliveries were pending. A put of an active webhook resets it."}
         dropped_since: {type: string, format: date-time, description: When the first of those events was lost.}
-        drops_events: {type: boolean, description: "Present while the webhook is paused and the cluster's upgrade to store version 22 isn't final. Its events are then lost, and not counted."}
+        drops_events: {type: boolean, description: "No longer sent, because a paused webhook always holds its events."}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}
