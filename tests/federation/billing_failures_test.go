@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -37,24 +38,33 @@ func TestBilling_BuyerFaults(t *testing.T) {
 	billsFailures(t, pairUp(t, 1), 0)
 }
 
-// TestBilling_FailuresWithRelease checks that today's nodes buy from and sell to the latest release, and
-// a peer without buyer_faults. Only such a seller bills its own failures, and both sides agree on each line.
+// TestBilling_FailuresWithRelease checks that today's nodes buy from and sell to the latest release.
+// Neither bills its own failures, and both sides agree on each line.
 //
 // Requirements: P8, P11.
 func TestBilling_FailuresWithRelease(t *testing.T) {
 	t.Parallel()
-	today := suite.Binary(t)
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
-	withoutFeature := harness.StampedRelease(t, 14)
+	tradesFailures(t, harness.ReleasedBinary(t, harness.LatestRelease), 0)
+}
 
+// TestBilling_FailuresWithoutFeature checks that a peer without buyer_faults bills its own failures, and
+// isn't billed for those of today's nodes.
+//
+// Requirements: P8, P11.
+func TestBilling_FailuresWithoutFeature(t *testing.T) {
+	form.RequireLong(t)
+	t.Parallel()
+	tradesFailures(t, harness.StampedRelease(t, 14), quarter)
+}
+
+// tradesFailures lets runs fail in both directions. peersFee is what the peer bills for its own failure.
+func tradesFailures(t *testing.T, peer string, peersFee int64) {
 	for name, c := range map[string]struct {
 		buyer, seller string
 		fee           int64
 	}{
-		"the release buys":             {released, today, 0},
-		"the release sells":            {today, released, 0},
-		"the buyer lacks the feature":  {withoutFeature, today, 0},
-		"the seller lacks the feature": {today, withoutFeature, quarter},
+		"it buys":  {peer, suite.Binary(t), 0},
+		"it sells": {suite.Binary(t), peer, peersFee},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,14 +18,14 @@ const listWeakRoutes = `agentos routes list --output json | jq -r '.routes[] | .
 // tightenRoute is the command of the upgrade notes that gives a route the default protection.
 const tightenRoute = "routes set rte_far --ruleset pol_default --max-class internal --no-client-tools --restore-values"
 
-// A route that the previous release has stored without protection behaves as before, until the commands
+// A route that Preview 9 has stored without protection behaves as before, until the commands
 // of the upgrade notes tighten it.
 //
 // Requirements: P4.
 func TestDefaultProtection_StoredRoutes(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "jq")
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	released := harness.ReleasedBinary(t, harness.NinthRelease)
 	w := newWayToPeer(t, pairOf(t, released, suite.Binary(t), 1))
 
 	for _, line := range []string{
@@ -57,7 +57,6 @@ func TestDefaultProtection_StoredRoutes(t *testing.T) {
 	await(t, w.buyer.Client, runID, status("completed"))
 	mentions(t, string(evidence{}.collect(t, w.globex.Nodes[0], w.seller)["data directory"]), "old@example.com")
 
-	w.acme.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
 	w.command(t, tightenRoute)
 	w.wantWeakRoutes(t, "rte_any_class rte_tools")
 	w.sendByRoute(t)
@@ -81,7 +80,7 @@ func (w wayToPeer) wantWeakRoutes(t *testing.T, want string) {
 	}
 }
 
-// The commands of the previous release's manual, with their flags for safety, protect as they did.
+// The commands of the manual of Preview 9, with their flags for safety, protect as they did.
 //
 // Requirements: P4.
 func TestDefaultProtection_FormerFlags(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestGoVersions lets the previous release, which is built with Go 1.26, trade with today's build, and
+// TestGoVersions lets Preview 9, which is built with Go 1.26, trade with today's build, and
 // then upgrades it. Each has to verify what the other has signed and hashed, although their JSON
 // encoders differ.
 //
@@ -19,7 +19,7 @@ func TestGoVersions(t *testing.T) {
 	// untidy has what encoders escape in different ways.
 	const untidy = "<b>R&D</b> \u2028\u2029 \x7f \b\f \ufffd é 😀 1.0E+2 \\ud800"
 
-	oldest, newest := harness.ReleasedBinary(t, harness.LatestRelease), suite.Binary(t)
+	oldest, newest := harness.ReleasedBinary(t, harness.NinthRelease), suite.Binary(t)
 	m := pairOf(t, oldest, newest, 1).market(t)
 	s := &settlement{market: m, dir: t.TempDir(), month: thisMonth(), expect: m.fingerprints(t)}
 	m.offerPriced(t, "--per-run", "0.25")

@@ -192,17 +192,17 @@ func TestGrants_Defaults(t *testing.T) {
 	}
 }
 
-// wideGrants is the filter with which the upgrade guide lists the grants that are wider than an offer's.
+// wideGrants is the filter with which the upgrade notes list the grants that are wider than an offer's.
 const wideGrants = `.grants[]
   | select(.agents == null or .journal != "withheld" or (.scopes - ["runs:create", "runs:read", "runs:cancel", "tools:invoke"]) != [])
   | "\(.organization)/\(.tenant_id)"`
 
-// TestGrants_Stored checks that the grants of the latest release allow the same after an upgrade, and that
-// the commands of the upgrade guide find and tighten the wide ones.
+// TestGrants_Stored checks that the grants of Preview 9 allow the same after an upgrade, and that
+// the commands of the upgrade notes find and tighten the wide ones.
 func TestGrants_Stored(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "jq")
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	released := harness.ReleasedBinary(t, harness.NinthRelease)
 	c := pairOf(t, suite.Binary(t), released, 1)
 	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/acme/exports", harness.JSON(`{"exports":[]}`))
 
@@ -224,7 +224,6 @@ func TestGrants_Stored(t *testing.T) {
 	n.Binary = suite.Binary(t)
 	n.Launch(t)
 	n.AwaitReady(t)
-	c.globex.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
 	wide.sell(t, true, wide.putGrant("--max-runs 5")...)
 	wantUnchanged()
 

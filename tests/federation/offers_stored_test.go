@@ -6,13 +6,13 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestOffers_StoredOmissions checks that fixed_schema and lower_cap, which the latest release has stored
-// as omitted, stay off until the upgrade is finalised, and are on afterwards.
+// TestOffers_StoredOmissions checks that fixed_schema and lower_cap, which Preview 9 has stored as omitted,
+// are on after the upgrade.
 //
 // Requirements: N5, P11, B6.
 func TestOffers_StoredOmissions(t *testing.T) {
 	t.Parallel()
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	released := harness.ReleasedBinary(t, harness.NinthRelease)
 	m := pairOf(t, suite.Binary(t), released, 1).market(t)
 	other := m.couple.market(t)
 
@@ -36,15 +36,14 @@ func TestOffers_StoredOmissions(t *testing.T) {
 		}
 	}
 
+	wantOn(false)
+
 	n := m.globex.Nodes[0]
 	n.Stop(t)
 	n.Binary = suite.Binary(t)
 	n.Launch(t)
 	n.AwaitReady(t)
 	eventuallySays(t, "eligible", func() string { return m.answer(t, "agt_check", `/say {"eligible":true}`) })
-	wantOn(false)
-
-	m.globex.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
 	eventuallySays(t, "hi", func() string { return other.answer(t, "agt_tokens", "hi") })
 	wantOn(true)
 }

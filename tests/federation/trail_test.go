@@ -51,13 +51,13 @@ func TestTrail_Commands(t *testing.T) {
 	}
 }
 
-// A cluster stores the targets that runs have passed over once its upgrade is final, and not while a
-// member of the previous release may return. The records of that release are selected by peer too.
+// A route of Preview 9 records the targets that runs pass over after the upgrade. The audit records of that
+// release are selected by peer too.
 //
 // Requirements: T5.
 func TestTrail_Upgrade(t *testing.T) {
 	t.Parallel()
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	released := harness.ReleasedBinary(t, harness.NinthRelease)
 	w := newWayToPeer(t, pairOf(t, released, suite.Binary(t), 1))
 	commandOf(t, released, w.acme, w.buyer.Key, true, strings.Fields("routes put rte_far --agent agt_far --to umbrella --to globex=0")...)
 
@@ -80,11 +80,6 @@ func TestTrail_Upgrade(t *testing.T) {
 	node.AwaitReady(t)
 	w.buyer.Close()
 
-	if got := w.command(t, "runs get "+send()); strings.Contains(got, "passed over") {
-		t.Errorf("got %s before the upgrade is final, want no stored targets", got)
-	}
-
-	w.acme.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
 	mentions(t, squeezed(w.command(t, "runs get "+send())), "passed over umbrella (not_paired, not sent)")
 	mentions(t, w.command(t, "audit list --peer globex"), old)
 }

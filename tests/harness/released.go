@@ -25,18 +25,19 @@ const (
 	SixthRelease   = "a7703fec"
 	SeventhRelease = "1fec6472"
 	EighthRelease  = "828db05a"
-	LatestRelease  = "c2b71142"
+	NinthRelease   = "c2b71142"
+	LatestRelease  = "d8301db0"
 )
 
 // LatestStoreVersion is the store version of LatestRelease. TestRolling_LatestRelease compares it
 // with what that binary announces.
-const LatestStoreVersion = 21
+const LatestStoreVersion = 22
 
 // Releases returns all released commits, the oldest first.
 func Releases() []string {
 	return []string{
 		FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease, SeventhRelease,
-		EighthRelease, LatestRelease,
+		EighthRelease, NinthRelease, LatestRelease,
 	}
 }
 
@@ -63,12 +64,31 @@ func BuildRelease(tb testing.TB, commit string) string {
 	return buildRelease(tb, commit, commit, "")
 }
 
-// StampedRelease returns the path of the latest release's binary, built to support no higher store
-// version. It writes the layouts of that version, and as a peer it lacks the later features.
+// StampedRelease returns the path of Preview 9's binary, built to support no higher store version. It
+// writes the layouts of that version, and as a peer it lacks the later features. Later releases refuse
+// a version below their floor. The short form skips the test.
 func StampedRelease(tb testing.TB, storeVersion int) string {
 	tb.Helper()
-	name := fmt.Sprintf("%s-v%d", LatestRelease, storeVersion)
-	return buildRelease(tb, LatestRelease, name, fmt.Sprintf("-X main.storeVersion=%d", storeVersion))
+	form.RequireLong(tb)
+	return buildStamped(tb, NinthRelease, storeVersion)
+}
+
+// BelowFloorBinary returns the path of a binary whose store version is one below LatestStoreVersion. In
+// the long form it is the release before the latest. The short form links the latest release again with
+// that store version, which saves compiling another release.
+func BelowFloorBinary(tb testing.TB) string {
+	tb.Helper()
+	if form.Long() {
+		all := Releases()
+		return BuildRelease(tb, all[len(all)-2])
+	}
+	return buildStamped(tb, LatestRelease, LatestStoreVersion-1)
+}
+
+func buildStamped(tb testing.TB, commit string, storeVersion int) string {
+	tb.Helper()
+	name := fmt.Sprintf("%s-v%d", commit, storeVersion)
+	return buildRelease(tb, commit, name, fmt.Sprintf("-X main.storeVersion=%d", storeVersion))
 }
 
 func buildRelease(tb testing.TB, commit, name, ldflags string) string {

@@ -12,11 +12,11 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestReleased_CoreDefaults upgrades a cluster of the previous release node by node. Its agents must work
-// as before at every member until the upgrade is final, and the new defaults must apply afterwards.
+// TestReleased_CoreDefaults upgrades a cluster of Preview 9. Today's defaults must apply to what it has
+// stored, without closing a backend or a value of memory to those who have used it.
 func TestReleased_CoreDefaults(t *testing.T) {
 	t.Parallel()
-	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 3, "--tool-networks=127.0.0.1")
+	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.NinthRelease), &starter, 3, "--tool-networks=127.0.0.1")
 	root := c.Admin(t, 0)
 	owner, guest := harness.NewTenant(t, root, nil), harness.NewTenant(t, root, nil)
 
@@ -30,7 +30,7 @@ func TestReleased_CoreDefaults(t *testing.T) {
 		return by.Do(t, "POST", "/v1/chat/completions", harness.JSON(body, name, s.Model)).Status
 	}
 	if got := [2]int{chat(guest, "visited"), chat(owner, "unvisited")}; got != [2]int{200, 200} {
-		t.Fatalf("got %v from the previous release, want two answers", got)
+		t.Fatalf("got %v from Preview 9, want two answers", got)
 	}
 
 	const notes = `"model_ref":"builtin/echo-1","tool_ids":["tool.kv.put","tool.kv.get"]`
@@ -64,27 +64,22 @@ func TestReleased_CoreDefaults(t *testing.T) {
 	}
 	get := func(key string) string { return fmt.Sprintf(`/call tool.kv.get {"key":%q}`, key) }
 
-	for i, n := range []*harness.Node{c.Nodes[2], c.Nodes[1], c.Nodes[0]} {
-		n.Stop(t)
-		n.Binary = suite.Binary(t)
-		n.Launch(t)
-		n.AwaitReady(t)
-		c.AwaitVoters(t, 3)
+	run(c.Nodes[0], "agt_notes", "ann", put("former"))
+	want(run(c.Nodes[0], "agt_notes", "bob", get("former")), "value of former", true)
+	want(run(c.Nodes[0], "agt_typo", "bob", "hello"), "run.completed", true)
 
-		key := fmt.Sprint("mixed", i)
-		n.Client(owner.Key).Want(t, 201, "PUT", "/v1/agents/agt_"+key, `{"agent":{"memory_owner":"tenant",`+notes+`}}`)
-		run(n, "agt_notes", "ann", put(key))
-		for _, at := range c.Nodes {
-			want(run(at, "agt_notes", "bob", get(key)), "value of "+key, true)
-			want(run(at, "agt_"+key, "bob", get(key)), "value of "+key, true)
-			want(run(at, "agt_typo", "bob", "hello"), "run.completed", true)
-		}
+	c.EachRunning(func(n *harness.Node) { n.Stop(t) })
+	for _, n := range c.Nodes {
+		restart(t, n, suite.Binary(t))
+	}
+	for _, n := range c.Nodes {
+		n.AwaitReady(t)
 	}
 
 	root.Close()
 	owner.Close()
 	guest.Close()
-	root.Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
+
 	warnings := func() string { return fmt.Sprint(c.Describe(t, 0).At("cluster.warnings")) }
 	reviewed := func() bool {
 		closed := root.Want(t, 200, "GET", "/v1/admin/backends/unvisited", nil).At("backend.exclusive") == true
@@ -107,9 +102,9 @@ func TestReleased_CoreDefaults(t *testing.T) {
 	want(string(owner.Want(t, 200, "GET", "/v1/runs/"+read, nil).Body), `"acted"`, false)
 
 	n := c.Nodes[0]
-	run(n, "agt_notes", "ann", put("final"))
-	want(run(n, "agt_notes", "bob", get("final")), "value of final", false)
-	want(run(n, "agt_notes", "bob", get("mixed0")), "value of mixed0", true)
+	run(n, "agt_notes", "ann", put("new"))
+	want(run(n, "agt_notes", "bob", get("new")), "value of new", false)
+	want(run(n, "agt_notes", "bob", get("former")), "value of former", true)
 	want(run(n, "agt_typo", "bob", "hello"), "There is no tool tool.pya", true)
 	want(string(owner.Want(t, 200, "GET", "/v1/schedules/sch_wide", nil).Body), `"status":"active"`, true)
 }

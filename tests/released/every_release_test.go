@@ -117,9 +117,14 @@ func (u *upgradeTrial) buyOnce(t *testing.T, binary string) {
 		harness.JSON(`{"token":%q,"expect_fingerprint":%q}`, invited.Str("token"), ours))
 	u.expect = []string{"--expect", "acme=" + ours, "--expect", "globex=" + accepted.Str("peering.fingerprints.ours")}
 
+	put, peerings := "put", "peerings"
+	if slices.Index(harness.Releases(), u.commit) <= slices.Index(harness.Releases(), harness.NinthRelease) {
+		put, peerings = "add", "peering"
+	}
+
 	u.seller.Want(t, 201, "PUT", "/v1/agents/"+soldAgent, patientAgent)
 	u.mustOperate(t, u.globex, u.globex.AdminKey(t),
-		"offers", "add", soldAgent, "--tenant", u.seller.ID, "--to", "acme/"+u.tenant.ID, "--per-run", "0.25")
+		"offers", put, soldAgent, "--tenant", u.seller.ID, "--to", "acme/"+u.tenant.ID, "--per-run", "0.25")
 
 	first := u.acme.Nodes[0]
 	accept := func() bool {
@@ -135,7 +140,7 @@ func (u *upgradeTrial) buyOnce(t *testing.T, binary string) {
 	u.awaitAgreed(t, runID)
 
 	u.mustOperate(t, u.acme.Cluster, u.tenant.Key, "receipts", "get", runID, "--content", "--out", u.path("receipt.json"))
-	u.exportStatement(t, "peering", "statement before")
+	u.exportStatement(t, peerings, "statement before")
 }
 
 func (u *upgradeTrial) acmeAdmin(t *testing.T) *harness.Client {

@@ -18,21 +18,19 @@ import (
 // floor is the lowest store version at which today's binary serves.
 const floor = harness.LatestStoreVersion
 
-// oldCluster is a cluster of three members whose store is below the floor, with one finished run.
+// oldCluster is a cluster of three members whose store is one version below the floor, with one
+// finished run.
 type oldCluster struct {
 	*harness.Cluster
 	binary  string
-	version int
 	tenant  *harness.Tenant
 	runID   string
 	journal []string
 }
 
-// newOldCluster starts the previous release, built to support no higher store version. It writes the
-// layouts of that version, and stops at a higher one, as an older release does.
-func newOldCluster(t *testing.T, version int) *oldCluster {
+func newOldCluster(t *testing.T) *oldCluster {
 	t.Helper()
-	c := &oldCluster{binary: harness.StampedRelease(t, version), version: version}
+	c := &oldCluster{binary: harness.BelowFloorBinary(t)}
 	c.Cluster = harness.NewCluster(t, c.binary, &starter, 3)
 
 	c.tenant = harness.NewTenant(t, c.Admin(t, 0), nil)
@@ -55,6 +53,11 @@ func restart(t *testing.T, n *harness.Node, binary string) {
 func stopAll(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	c.EachRunning(func(n *harness.Node) { n.Kill(t) })
+}
+
+// notNodeByNode returns the refusal of a member that waits for the others to stop.
+func notNodeByNode(remedy string) string {
+	return fmt.Sprintf("Store version %d can't be upgraded node by node. %s", floor-1, remedy)
 }
 
 // awaitRefusal waits until a member refuses a request with the sentence, and its log has that too.
@@ -97,16 +100,16 @@ func (c *oldCluster) checkServes(t *testing.T, member, version int) {
 // Requirements: N5.
 func TestFloor_NodeByNode(t *testing.T) {
 	t.Parallel()
-	c := newOldCluster(t, 14)
+	c := newOldCluster(t)
 	first, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 
 	restart(t, first, suite.Binary(t))
-	const stopBoth = "Store version 14 can't be upgraded node by node. Stop stk_n2 and stk_n3, and start them with this release."
+	stopBoth := notNodeByNode("Stop stk_n2 and stk_n3, and start them with this release.")
 	awaitRefusal(t, first, c.tenant.Key, stopBoth)
 	checkWaiting(t, c.Cluster, first, stopBoth)
 
 	restart(t, second, suite.Binary(t))
-	const stopLast = "Store version 14 can't be upgraded node by node. Stop stk_n3, and start it with this release."
+	stopLast := notNodeByNode("Stop stk_n3, and start it with this release.")
 	awaitRefusal(t, first, c.tenant.Key, stopLast)
 	awaitRefusal(t, second, c.tenant.Key, stopLast)
 
@@ -129,7 +132,7 @@ func TestFloor_NodeByNode(t *testing.T) {
 		awaitCaughtUp(t, c.Cluster, member)
 	}
 	c.AwaitVoters(t, 3)
-	c.checkServes(t, 0, c.version)
+	c.checkServes(t, 0, floor-1)
 	old.Want(t, 404, "GET", "/v1/memory/kv/refused", nil)
 
 	for _, n := range c.Nodes {
@@ -182,7 +185,7 @@ func checkWaiting(t *testing.T, c *harness.Cluster, n *harness.Node, sentence st
 // Requirements: N5.
 func TestFloor_DeadMember(t *testing.T) {
 	t.Parallel()
-	c := newOldCluster(t, 9)
+	c := newOldCluster(t)
 	stopAll(t, c.Cluster)
 
 	restart(t, c.Nodes[0], suite.Binary(t))
@@ -207,24 +210,6 @@ func TestFloor_DeadMember(t *testing.T) {
 	c.checkServes(t, 2, floor)
 }
 
-// TestFloor_NeverFinalised checks that a cluster of the previous release is upgraded node by node,
-// although its last upgrade wasn't finalised.
-//
-// Requirements: N5.
-func TestFloor_NeverFinalised(t *testing.T) {
-	t.Parallel()
-	c := newOldCluster(t, floor-1)
-	for _, n := range c.Nodes {
-		restart(t, n, harness.ReleasedBinary(t, harness.LatestRelease))
-		n.AwaitReady(t)
-	}
-	c.checkServes(t, 0, floor-1)
-
-	restart(t, c.Nodes[1], suite.Binary(t))
-	c.checkServes(t, 1, floor)
-	c.checkServes(t, 0, floor)
-}
-
 // TestFloor_LeaderKilled kills each leader at one step of the upgrade. The version rises once, and no
 // member serves before that.
 //
@@ -235,7 +220,7 @@ func TestFloor_LeaderKilled(t *testing.T) {
 	steps := []string{"Raft leadership acquired", "upgrading the store", `"ready"`}
 
 	for _, step := range form.Pick(steps[1:2], slices.Repeat(steps, 4)) {
-		c := newOldCluster(t, 14)
+		c := newOldCluster(t)
 		stopAll(t, c.Cluster)
 		for _, n := range c.Nodes {
 			restart(t, n, suite.Binary(t))

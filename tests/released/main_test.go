@@ -39,9 +39,14 @@ func TestReleased(t *testing.T) {
 // TestReleased_Binaries checks that each release still builds and starts. The Makefile runs it
 // before the suites, whose clusters would otherwise compete with the compiler for the processors.
 func TestReleased_Binaries(t *testing.T) {
+	binaries := map[string]func(testing.TB) string{"below the floor": harness.BelowFloorBinary}
 	for _, commit := range harness.Releases() {
-		t.Run(commit, func(t *testing.T) {
-			out := harness.Command(t, time.Minute, t.TempDir(), nil, harness.ReleasedBinary(t, commit), "version")
+		binaries[commit] = func(tb testing.TB) string { return harness.ReleasedBinary(tb, commit) }
+	}
+
+	for name, binary := range binaries {
+		t.Run(name, func(t *testing.T) {
+			out := harness.Command(t, time.Minute, t.TempDir(), nil, binary(t), "version")
 			if out.Code != 0 {
 				t.Errorf("version: got the exit code %d, want 0\n%s", out.Code, out.Stderr)
 			}

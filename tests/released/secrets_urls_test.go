@@ -102,46 +102,55 @@ func (w *secretsWorld) putBack(n *harness.Node) {
 	}
 }
 
-// TestReleased_URLsAreSealed upgrades a cluster whose tools have keys in their URLs. The tools and their
-// logins must work at every member throughout, and a backup must finally have no key.
-func TestReleased_URLsAreSealed(t *testing.T) {
-	t.Parallel()
-	w := newSecretsWorld(t, harness.ReleasedBinary(t, harness.LatestRelease), 3)
-	nodes := w.cluster.Nodes
-	w.putToolsWithKeysInURLs()
-
-	callAll := func(members ...*harness.Node) {
-		for _, n := range members {
+// checkToolsWithKeysInURLs checks that the tools and their logins work at every member, also after they
+// are put back as shown and after a new login, and that a backup has no key.
+func (w *secretsWorld) checkToolsWithKeysInURLs() {
+	callAll := func() {
+		for _, n := range w.cluster.Nodes {
 			w.callTools(n)
 			w.call(n, "tool.guarded.find {}")
 		}
 	}
+	last := w.cluster.Nodes[len(w.cluster.Nodes)-1]
+	callAll()
 
-	w.upgrade(nodes[2])
-	w.putBack(nodes[2])
-	callAll(nodes...)
-	if found := w.inBackup(nodes[0]); len(found) != 1 {
-		t.Fatalf("got secrets in %v, want only the URLs, which the other members need", found)
+	w.putBack(last)
+	w.wantText(w.tenant.Want(w.T, 200, "GET", "/v1/tool-logins", nil), `"state":"valid"`, true)
+	callAll()
+
+	w.logIn("/v1/tools/tool.guarded")
+	callAll()
+	if found := w.inBackup(last); len(found) > 0 {
+		w.Errorf("got %v in the backup, want no secret", found)
+	}
+}
+
+// TestReleased_URLsAreSealed upgrades a cluster of Preview 9, which has stored the keys in the URLs of its
+// tools unsealed. The tools must keep their ETags and their logins.
+func TestReleased_URLsAreSealed(t *testing.T) {
+	t.Parallel()
+	w := newSecretsWorld(t, harness.ReleasedBinary(t, harness.NinthRelease), 3)
+	w.putToolsWithKeysInURLs()
+	if found := w.inBackup(w.cluster.Nodes[0]); len(found) != 1 {
+		t.Fatalf("got secrets in %v, want only the URLs", found)
 	}
 
 	before := w.toolETags()
-	w.upgrade(nodes[:2]...)
-	w.tenant.Root.Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
+	w.upgrade(w.cluster.Nodes...)
 	w.awaitNone(w.inBackup)
 	if after := w.toolETags(); !maps.Equal(after, before) {
 		t.Errorf("got the ETags %v, want %v", after, before)
 	}
-	callAll(nodes[0])
+	w.checkToolsWithKeysInURLs()
+}
 
-	w.putBack(nodes[1])
-	w.wantText(w.tenant.Want(t, 200, "GET", "/v1/tool-logins", nil), `"state":"valid"`, true)
-	callAll(nodes[1])
-
-	w.logIn("/v1/tools/tool.guarded")
-	callAll(nodes[2])
-	if found := w.inBackup(nodes[1]); len(found) > 0 {
-		t.Errorf("got %v in the backup, want no secret", found)
-	}
+// TestSecrets_URLs checks that the key in a URL is never shown, and that a masked key stands for the
+// stored one only at the same address.
+func TestSecrets_URLs(t *testing.T) {
+	t.Parallel()
+	w := newSecretsWorld(t, suite.Binary(t), 1)
+	w.putToolsWithKeysInURLs()
+	w.checkToolsWithKeysInURLs()
 
 	shown := w.tenant.Want(t, 200, "GET", "/v1/tools/tool.shop", nil).Str("tool.config.url")
 	put := func(status int, toolID, kind, address string) harness.Answer {
@@ -160,5 +169,5 @@ func TestReleased_URLsAreSealed(t *testing.T) {
 	}
 
 	put(200, "tool.shop", "rest", strings.Replace(shown, "lang=de", "lang=fr", 1))
-	w.call(nodes[0], "tool.shop.list {}")
+	w.call(w.cluster.Nodes[0], "tool.shop.list {}")
 }

@@ -26,7 +26,7 @@ func TestUp_BelowFloor(t *testing.T) {
 		"redeploy after a restart": {"redeploy", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := harness.NewDeployment(t, harness.StampedRelease(t, 14))
+			d := harness.NewDeployment(t, harness.BelowFloorBinary(t))
 			d.Shape = []string{"--orgs", "1", "--nodes", "3"}
 			d.Up(t)
 
@@ -39,7 +39,8 @@ func TestUp_BelowFloor(t *testing.T) {
 				restartFirstNode(t, d)
 			}
 
-			const notice = "acme has store version 14, which can't be upgraded node by node; stopping all its nodes"
+			notice := fmt.Sprintf("acme has store version %d, which can't be upgraded node by node; stopping all its nodes",
+				floor-1)
 			if out := d.CLI(t, c.command); out.Code != 0 || !strings.Contains(printed(out), notice) {
 				t.Fatalf("got the exit code %d and %q, want 0 and %q", out.Code, printed(out), notice)
 			}
@@ -55,8 +56,8 @@ func TestUp_BelowFloor(t *testing.T) {
 func restartFirstNode(t *testing.T, d *harness.Deployment) {
 	t.Helper()
 	nodes := d.Org(t, "acme").Nodes
-	reason := fmt.Sprintf("Store version 14 can't be upgraded node by node. Stop %s and %s, and start them with this release.",
-		nodes[1].StackID, nodes[2].StackID)
+	remedy := fmt.Sprintf("Stop %s and %s, and start them with this release.", nodes[1].StackID, nodes[2].StackID)
+	reason := notNodeByNode(remedy)
 
 	command := starter.Launch(t, d.Dir, d.Env, d.Argv("restart", nodes[0].StackID))
 
