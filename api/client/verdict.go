@@ -1,7 +1,7 @@
 package client
 
 // TargetVerdict says whether a run of the caller's tenant would get through to a target now. Recent
-// failures are no part of it. A node of Preview 9 sends none.
+// failures are no part of it.
 type TargetVerdict struct {
 	// Code is ok, or a reason such as unreachable or price_changed. More may come.
 	Code string `json:"code"`

@@ -85,15 +85,13 @@ func TestPeersGet(t *testing.T) {
 	}
 }
 
-// TestPeersGet_verdict: the commands show the node's verdict, and judge nothing themselves. A node of
-// Preview 9 gives none.
+// TestPeersGet_verdict: the commands show the node's verdict, and judge nothing themselves.
 //
 // Requirements: P3.
 func TestPeersGet_verdict(t *testing.T) {
 	for verdict, want := range map[string]string{
 		`{"code":"no_grant","message":"Nothing is granted."}`:                          "usable no reason no_grant: Nothing is granted.",
 		`{"code":"price_changed","message":"Too dear.","remedy":"agentos offers use"}`: "price_changed: Too dear. remedy agentos offers use",
-		`null`: "usable unknown",
 	} {
 		node := globexWith(`[]`)
 		for request, answer := range node {

@@ -34,7 +34,6 @@ var pages = []page{
 	{pattern: "POST /sign-in", serve: (*request).signIn, open: true, reads: true},
 	{pattern: "GET /sign-in/with/{issuer}", serve: (*request).askIssuer, open: true},
 	{pattern: "GET /signed-in", serve: (*request).signedIn, open: true},
-	{pattern: "POST /session", serve: (*request).checkSession, reads: true},
 	{pattern: "POST /sign-out", serve: (*request).endSession, reads: true},
 
 	{pattern: "GET /runs", serve: (*request).listRuns},

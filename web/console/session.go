@@ -167,16 +167,6 @@ func (q *request) signOut(ended string) {
 	http.Redirect(q.w, q.r, strings.TrimSuffix(Root+"sign-in?"+query.Encode(), "?"), http.StatusSeeOther)
 }
 
-// checkSession answers with 204 if a form would be accepted as far as its session, token and size go.
-// Pages that a member of the previous release has served ask before they send an editor.
-func (q *request) checkSession() error {
-	if _, err := q.tenantOf(q.session.Key); fault.Is(err, fault.Unauthorized) {
-		return err
-	}
-	q.w.WriteHeader(http.StatusNoContent)
-	return nil
-}
-
 // ownPath returns path if it is a page of the console, and else the first page: an address may come from anywhere.
 func ownPath(path string) string {
 	if len(path) > maxNext || !strings.HasPrefix(path, Root) || strings.ContainsAny(path, "\\\r\n") || strings.Contains(path, "/../") {

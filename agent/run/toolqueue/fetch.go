@@ -128,7 +128,7 @@ func (s *Service) awaitCalls(ctx context.Context, tenantID string, f *Fetch, all
 	defer w.end()
 	args := fetchArgs{
 		TenantID: tenantID, WorkerID: f.WorkerID, StartID: f.StartID, Queue: f.Queue, Max: most, Holding: f.Holding,
-		Once: true, Sessions: f.Sessions != nil,
+		Sessions: f.Sessions != nil,
 	}
 	renew := len(f.Holding) > 0
 	for {
@@ -200,8 +200,6 @@ type fetchArgs struct {
 	WaitMS   int64    `json:"wait_ms"`
 	Holding  []string `json:"holding"`
 	StartID  string   `json:"start_id,omitempty"`
-	// Once is always set. Without it, a leader of the previous release would ignore StartID.
-	Once bool `json:"once,omitempty"`
 	// Sessions says that the worker keeps a session for each run.
 	Sessions bool `json:"sessions,omitempty"`
 }

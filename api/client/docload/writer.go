@@ -2,11 +2,9 @@ package docload
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // BatchChanges and BatchBytes limit a batch. A batch within these limits fits into one command of
@@ -16,22 +14,13 @@ const (
 	BatchBytes   = 448 << 10
 )
 
-// LacksBatches reports whether a batch was refused because the node, or a member of its cluster, is of
-// the previous release.
-func LacksBatches(err error) bool {
-	return fault.Is(err, fault.UnsupportedCapability) ||
-		fault.Is(err, fault.NotFound) ||
-		fault.Is(err, fault.MethodNotAllowed)
-}
-
-// writer changes a namespace in batches, or value by value in a cluster that has no batches.
+// writer changes a namespace in batches.
 type writer struct {
 	c         *client.Client
 	namespace string
 	// size is the number of changes in the next batch. It shrinks when a batch stops early, so that
 	// a load at its quota doesn't send the same passages many times.
-	size   int
-	singly bool
+	size int
 }
 
 func newWriter(c *client.Client, namespace string) *writer {
@@ -41,10 +30,6 @@ func newWriter(c *client.Client, namespace string) *writer {
 // apply applies the first few of count changes, and returns how many it applied. It applies at
 // least one change unless it returns an error, which is about the first change.
 func (w *writer) apply(ctx context.Context, count int, change func(i int) client.MemoryChange) (int, error) {
-	if w.singly {
-		return w.applyOne(ctx, change(0))
-	}
-
 	var batch []client.MemoryChange
 	for bytes := 0; len(batch) < min(count, w.size) && bytes < BatchBytes; {
 		next := change(len(batch))
@@ -55,9 +40,6 @@ func (w *writer) apply(ctx context.Context, count int, change func(i int) client
 	applied, err := w.c.BatchMemory(ctx, w.namespace, batch)
 	impossibleCount := applied < 1 || applied > len(batch)
 	switch {
-	case LacksBatches(err):
-		w.singly = true
-		return w.applyOne(ctx, batch[0])
 	case err == nil && impossibleCount:
 		return 0, fmt.Errorf("the node reports %d applied changes of %d", applied, len(batch))
 	case applied < len(batch):
@@ -66,22 +48,6 @@ func (w *writer) apply(ctx context.Context, count int, change func(i int) client
 		w.size = min(2*w.size, BatchChanges)
 	}
 	return applied, err
-}
-
-func (w *writer) applyOne(ctx context.Context, change client.MemoryChange) (applied int, err error) {
-	if change.Delete {
-		err = w.c.DeleteMemory(ctx, w.namespace, change.Key)
-	} else {
-		var metadata map[string]any
-		_ = json.Unmarshal(change.Metadata, &metadata) // the metadata was encoded from this type
-		_, err = w.c.PutMemory(ctx, w.namespace, change.Key, change.Value, metadata)
-	}
-
-	absent := change.Delete && fault.Is(err, fault.NotFound)
-	if err != nil && !absent {
-		return 0, err
-	}
-	return 1, nil
 }
 
 // deleteAll deletes keys, and calls deleted with the number of each batch's keys.

@@ -14,8 +14,6 @@ import (
 const (
 	Usable  = "usable"
 	NoGrant = "no grant"
-	// Reachable is all that a node of Preview 9 says, which gives no verdict.
-	Reachable = "reachable"
 )
 
 // FeaturesPage is the part of the manual that explains each negotiated feature.
@@ -28,8 +26,6 @@ func Of(node *client.KnownPeer) string {
 		return node.State
 	case !node.Reachable:
 		return "unreachable"
-	case node.Verdict == nil:
-		return Reachable
 	case node.Verdict.Blocks():
 		return strings.ReplaceAll(node.Verdict.Code, "_", " ")
 	}
@@ -38,7 +34,7 @@ func Of(node *client.KnownPeer) string {
 
 // Faulty reports whether a node has a problem.
 func Faulty(node *client.KnownPeer) bool {
-	return !slices.Contains([]string{Usable, NoGrant, Reachable}, Of(node))
+	return !slices.Contains([]string{Usable, NoGrant}, Of(node))
 }
 
 // TargetStates returns the states of a route's target, with the code of its verdict for "ineligible".

@@ -32,7 +32,7 @@ contains one; "agentos webhooks get" shows a webhook's. No file is overwritten.
 "agentos tenants export" writes all of a tenant's data instead, including its runs.`,
 		Example: "  agentos export desk", Args: cli.ExactArgs(1, "one directory"),
 		RunE: a.Connected(cli.RoleTenantAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
-			stored, err := listWithGrants(cmd.Context(), a, c.With(client.Call{Consistency: client.Linearizable}))
+			stored, err := listWithGrants(cmd.Context(), c.With(client.Call{Consistency: client.Linearizable}))
 			if err != nil {
 				return err
 			}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -29,20 +28,14 @@ func (o *object) checkID() error {
 		o.noun, o.kind.IDField, id.MaxLen)
 }
 
-// listWithGrants is listObjects followed by the tenant's grants. A member of the previous release
-// doesn't serve those.
-func listWithGrants(ctx context.Context, a *cli.App, c *client.Client) ([]storedObject, error) {
+// listWithGrants is listObjects followed by the tenant's grants.
+func listWithGrants(ctx context.Context, c *client.Client) ([]storedObject, error) {
 	list, err := listObjects(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 
 	err = listKind(ctx, nounGrant, c.Grants(), &list, nil)
-	if fault.Is(err, fault.NotFound) {
-		a.Say("warning: grants and their offers are neither exported nor pruned, because this node doesn't serve them; " +
-			"run the command again when all nodes are upgraded")
-		return list, nil
-	}
 	return list, err
 }
 

@@ -50,7 +50,7 @@ func listKind[T any](ctx context.Context, noun string, from *client.List[T], lis
 // refuses them all if one of those objects is still in use.
 func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 	c := s.c.With(client.Call{Consistency: client.Linearizable})
-	stored, err := listWithGrants(ctx, s.a, c)
+	stored, err := listWithGrants(ctx, c)
 	if err != nil {
 		return err
 	}

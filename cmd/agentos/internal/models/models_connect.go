@@ -132,7 +132,7 @@ func sayTiers(ctx context.Context, a *cli.App, c *cli.Conn, b *client.ConnectedB
 	if err != nil {
 		return err
 	}
-	first := func(t client.Tier) string { return append(chatModels(t), "")[0] }
+	first := func(t client.Tier) string { return append(t.ChatModels, "")[0] }
 	same := !slices.ContainsFunc(all.Items, func(t client.Tier) bool { return first(t) != first(all.Items[0]) })
 	m, owned := first(all.Items[0]), len(b.Tenants) > 0
 	if name, _, _ := strings.Cut(m, "/"); name == b.Name {

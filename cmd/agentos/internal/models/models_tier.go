@@ -64,7 +64,7 @@ the tier's models include it.`,
 				table.Layout = cli.Layout{Optional: []string{"selection"}, Below: []string{"models", "embedding models"}}
 				for _, t := range all.Items {
 					if len(args) == 0 || args[0] == t.Tier {
-						models := strings.Join(chatModels(t), ", ") + describeCanary(t.Canary)
+						models := strings.Join(t.ChatModels, ", ") + describeCanary(t.Canary)
 						if models == "" && table.OnTerminal() { // an empty column would be left out
 							models = "none connected"
 						}
@@ -79,14 +79,6 @@ the tier's models include it.`,
 	cmd.Flags().IntVar(&canary.Percent, "percent", 0, "the canary's share, 1 to 100")
 	cmd.Flags().StringVar(&canary.By, "by", "", "split the canary's share by tenant or agent; by tenant by default")
 	return edit.Command(cmd)
-}
-
-// chatModels returns the models that a tier's chat calls use. The previous release names only all models.
-func chatModels(t client.Tier) []string {
-	if t.ChatModels == nil {
-		return t.Models
-	}
-	return t.ChatModels
 }
 
 // getTier returns one tier. An unknown one is empty, and its put says why.

@@ -253,7 +253,7 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	}
 	termsRows(t, o.Terms, o.Announced, o.Journal)
 	if o.SharesAnyNamespace() {
-		t.Row("shared memory", "any namespace; put the offer again after the cluster's upgrade is finalised")
+		t.Row("shared memory", "any namespace; put the offer again to limit it to those that the agent shares")
 	} else {
 		t.Row("shared memory", cmp.Or(strings.Join(o.SharedNamespaces, ", "), "none"))
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
-	"github.com/nexixai/agentos/peer/registry"
 )
 
 // grantFlags are the flags that describe the grants of one command.
@@ -166,7 +165,7 @@ func (f *grantFlags) editGrants(cmd *cobra.Command) (grantChange, error) {
 				if len(f.addScopes) > 0 {
 					return nil, errNoGrant(theirs)
 				}
-				grants = append(grants, newGrant(cmd, theirs))
+				grants = append(grants, client.Grant{TenantID: theirs, LocalTenantID: theirs})
 			}
 
 			g := &grants[grantOf(grants, theirs)]
@@ -177,18 +176,6 @@ func (f *grantFlags) editGrants(cmd *cobra.Command) (grantChange, error) {
 		}
 		return grants, nil
 	}, nil
-}
-
-// newGrant returns a grant before the flags apply. It names the node's defaults, which a node of Preview 9
-// lacks. Without --agents it has no scopes, so that such a node refuses it too, instead of granting all agents.
-func newGrant(cmd *cobra.Command, theirTenant string) client.Grant {
-	g := client.Grant{TenantID: theirTenant, LocalTenantID: theirTenant, Journal: registry.JournalWithheld}
-	if edit.Given(cmd, "agents") {
-		for _, scope := range registry.OfferScopes() {
-			g.Scopes = append(g.Scopes, string(scope))
-		}
-	}
-	return g
 }
 
 // apply changes the settings of g that the flags name. The node keeps what a grant omits, so an empty

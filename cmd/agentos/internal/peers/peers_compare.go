@@ -15,11 +15,8 @@ import (
 
 // usable says in a word whether runs can go to a peer now.
 func usable(p *client.KnownPeer) string {
-	switch peerstate.Of(p) {
-	case peerstate.Usable:
+	if peerstate.Of(p) == peerstate.Usable {
 		return "yes"
-	case peerstate.Reachable:
-		return "unknown"
 	}
 	return "no"
 }

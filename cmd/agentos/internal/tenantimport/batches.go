@@ -41,7 +41,7 @@ func (b *batcher) flush() {
 // createValues creates the first values of a batcher's group, and returns how many. The caller merges the
 // rest one by one, which finds out what has stopped the batch, and names the record.
 func (j *job) createValues(ctx context.Context, values []record) (created int) {
-	if len(values) == 1 || j.DryRun || j.lacksBatches.Load() {
+	if len(values) == 1 || j.DryRun {
 		return 0
 	}
 
@@ -56,9 +56,6 @@ func (j *job) createValues(ctx context.Context, values []record) (created int) {
 			applied, err = j.client(client.Call{}).BatchMemory(ctx, values[0].id, changes[created:])
 			return err
 		})
-		if docload.LacksBatches(err) {
-			j.lacksBatches.Store(true)
-		}
 		if err != nil || applied < 1 {
 			break
 		}

@@ -3,7 +3,6 @@ package tenantimport
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
@@ -29,8 +28,6 @@ type job struct {
 	bar      *cli.Progress
 	finished int
 	shownAt  time.Time
-	// lacksBatches is set once the cluster has refused a batch of values as unknown.
-	lacksBatches atomic.Bool
 }
 
 func (j *job) run(ctx context.Context) error {
