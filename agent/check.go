@@ -18,10 +18,6 @@ func (c *Catalog) CheckAgent(ctx context.Context, by tenancy.Actor, a *Agent) (e
 	if err := a.normalize(); err != nil {
 		return err
 	}
-	err = c.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error { return a.fitMemoryOwner(r) })
-	if err != nil {
-		return err
-	}
 
 	if a.InputSchema, err = compactSchema("input", "agent.input_schema", a.InputSchema, c.schemas); err != nil {
 		return err

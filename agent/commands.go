@@ -101,9 +101,6 @@ func (c *Commands) PutAgent(tx storage.Tx, by tenancy.By, a *Agent) error {
 	if err := a.normalize(); err != nil {
 		return err
 	}
-	if err := a.fitMemoryOwner(tx); err != nil {
-		return err
-	}
 	if err := c.inheritPeriod(tx, by.TenantID, a); err != nil {
 		return err
 	}

@@ -107,7 +107,7 @@ func (c *Catalog) noteRepeatedSecrets(ctx context.Context, tenantID string, t *T
 func secretsOf(t *Tool) map[string]json.RawMessage {
 	config := membersOf(t.Config)
 	secrets := map[string]json.RawMessage{}
-	for _, name := range (Sealing{URLs: true}).findSecrets(t.Kind, t.Config).names {
+	for _, name := range findSecrets(t.Kind, t.Config).names {
 		secrets[name] = config[name]
 	}
 

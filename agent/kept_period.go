@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -90,8 +89,5 @@ func (c *Commands) keepPeriod(tx storage.Tx, a *Agent) error {
 		}
 	}
 
-	if err := feature.SafeDefaults.Require(tx); err != nil { // an older leader would delete the runs early
-		return err
-	}
 	return jsonkv.Set(tx, keptPeriodKey(a.TenantID, a.ID), kept)
 }

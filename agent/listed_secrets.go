@@ -9,9 +9,8 @@ import (
 
 // Secrets lists a tenant's tools that have secrets. Secrets that aren't sealed yet count as exposed.
 func (c *Commands) Secrets(r storage.Reader, tenantID string, exposes secret.Exposure) (listed []secret.Listed, err error) {
-	sealing := Sealing{URLs: true}
 	err = c.tools.Each(r, tenantID, func(t *Tool) {
-		isReadable := sealing.Needed(t)
+		isReadable := NeedsSealing(t)
 		if !isReadable && len(t.SealedSecrets) == 0 {
 			return
 		}

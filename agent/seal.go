@@ -8,7 +8,6 @@ import (
 
 	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -50,15 +49,14 @@ type plainSecrets struct {
 	values, masks memberValues
 }
 
-func (s Sealing) findSecrets(kind string, config json.RawMessage) plainSecrets {
+func findSecrets(kind string, config json.RawMessage) plainSecrets {
 	found := plainSecrets{values: memberValues{}, masks: memberValues{}}
 	position := 0
 
 	_ = rawjson.EachMember(config, func(quoted, value []byte) error { // an empty config has no secrets
 		name := strictjson.Unquote(quoted)
 		masked := maskMember(kind, name, value)
-		covered := s.URLs || name != "url"
-		if covered && masked != nil && !strictjson.Equal(masked, value) {
+		if masked != nil && !strictjson.Equal(masked, value) {
 			found.names = append(found.names, name)
 			found.values[position] = value
 			found.masks[position] = masked
@@ -69,46 +67,30 @@ func (s Sealing) findSecrets(kind string, config json.RawMessage) plainSecrets {
 	return found
 }
 
-// Sealing says how tools are sealed.
-type Sealing struct {
-	// URLs says that the secrets in the URLs of a tool and its card are sealed too.
-	URLs bool
-	// OAuthBinding returns Tool.OAuthBinding for an open tool. It is nil if no tool uses OAuth.
-	OAuthBinding func(*Tool) string
+// NeedsSealing reports whether t has secrets that SealTool would move out of it. t may be sealed in part.
+func NeedsSealing(t *Tool) bool {
+	return t.Card.hasSecret() || len(findSecrets(t.Kind, t.Config).names) > 0
 }
-
-// SealingIn returns what a store's version allows to seal. An older member would derive the binding
-// of OAuth tokens from the masked URL, and would send messages to the masked URL of a card.
-func SealingIn(r storage.Reader) (Sealing, error) {
-	urls, err := feature.SafeDefaults.IsOn(r, nil)
-	return Sealing{URLs: urls}, err
-}
-
-// Needed reports whether t has secrets that Seal would move out of it. t may be sealed in part.
-func (s Sealing) Needed(t *Tool) bool {
-	return s.coversCard(t) || len(s.findSecrets(t.Kind, t.Config).names) > 0
-}
-
-func (s Sealing) coversCard(t *Tool) bool { return s.URLs && t.Card.hasSecret() }
 
 // sealPurpose ties sealed secrets to their tenant and tool.
 func sealPurpose(t *Tool) string { return "the secrets of " + t.TenantID + "/" + t.ID }
 
-// Seal returns the stored form of an open tool.
-func (s Sealing) Seal(seal credential.Seal, t *Tool) (*Tool, error) {
+// SealTool returns the stored form of an open tool. oauthBinding returns Tool.OAuthBinding for an open
+// tool, and is nil if no tool uses OAuth.
+func SealTool(seal credential.Seal, t *Tool, oauthBinding func(*Tool) string) (*Tool, error) {
 	config, err := json.Marshal(t.Config) // as the store would encode it
 	if err != nil {
 		return nil, err
 	}
 
 	sealed := *t
-	secrets := s.findSecrets(t.Kind, config)
-	if s.coversCard(t) {
+	secrets := findSecrets(t.Kind, config)
+	if t.Card.hasSecret() {
 		secrets.values[cardPosition] = rawjson.Quote(t.Card.URL)
 		sealed.Card = t.Card.masked()
 	}
-	if s.OAuthBinding != nil && slices.Contains(secrets.names, "url") {
-		sealed.OAuthBinding = s.OAuthBinding(t)
+	if oauthBinding != nil && slices.Contains(secrets.names, "url") {
+		sealed.OAuthBinding = oauthBinding(t)
 	}
 
 	plain, err := rawjson.Marshal(secrets.values)
@@ -169,43 +151,22 @@ func CheckOpen(t *Tool) error {
 // storedForm seals a tool that is being put, if every member has the seal key. Otherwise package
 // toolseal does it later.
 func (c *Catalog) storedForm(ctx context.Context, t *Tool) (*Tool, error) {
-	if c.seal == nil {
+	if c.seal == nil || !NeedsSealing(t) || !c.maySeal(ctx) {
 		return t, nil
 	}
-
-	sealing, err := c.sealing(ctx)
-	if err != nil || !sealing.Needed(t) || !c.maySeal(ctx) {
-		return t, err
-	}
-	return sealing.Seal(c.seal, t)
-}
-
-// sealing returns how tools are sealed now.
-func (c *Catalog) sealing(ctx context.Context) (sealing Sealing, err error) {
-	err = c.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
-		sealing, err = SealingIn(r)
-		return err
-	})
-
-	sealing.OAuthBinding = c.binding
-	return sealing, err
+	return SealTool(c.seal, t, c.binding)
 }
 
 // resealed returns the sealed form of an outside agent with a new card, or nil if its stored secrets can
 // stay as they are. t is open.
 func (c *Catalog) resealed(ctx context.Context, stored, t *Tool) (*Tool, error) {
-	if c.seal == nil || t.Card == nil {
+	if c.seal == nil || !t.Card.hasSecret() {
 		return nil, nil
-	}
-
-	sealing, err := c.sealing(ctx)
-	if err != nil || !sealing.URLs || !t.Card.hasSecret() {
-		return nil, err
 	}
 	if len(stored.SealedSecrets) == 0 && !c.maySeal(ctx) {
 		return nil, nil
 	}
-	return sealing.Seal(c.seal, t)
+	return SealTool(c.seal, t, c.binding)
 }
 
 // SecretNotices says whether a stored tool's secrets are unencrypted or ignored.
@@ -220,12 +181,9 @@ func (c *Catalog) SecretNotices(ctx context.Context, tenantID, toolID string) (n
 			notices = append(notices, ignoredOAuthNotice)
 		}
 
-		sealing, err := SealingIn(s)
-		if err != nil || c.maySeal == nil || !sealing.hasReadableSecrets(t, t.usesOAuthMember()) {
-			return err
+		if c.maySeal != nil && hasReadableSecrets(t, t.usesOAuthMember()) {
+			notices = append(notices, unencryptedNotice)
 		}
-
-		notices = append(notices, unencryptedNotice)
 		return nil
 	})
 	return notices
@@ -234,8 +192,7 @@ func (c *Catalog) SecretNotices(ctx context.Context, tenantID, toolID string) (n
 // PlannedSecretNotices returns what SecretNotices would after a put of t, which is a result of PlanTool.
 func (c *Catalog) PlannedSecretNotices(ctx context.Context, t *Tool) []string {
 	preparesOAuth := t.usesOAuthMember() || t.isA2A(c.kinds) // a plan fetches no card
-	sealing, err := c.sealing(ctx)
-	if err != nil || c.maySeal == nil || !sealing.hasReadableSecrets(t, preparesOAuth) {
+	if c.maySeal == nil || !hasReadableSecrets(t, preparesOAuth) {
 		return nil
 	}
 
@@ -254,8 +211,8 @@ func (t *Tool) usesOAuthMember() bool {
 	return supported && !t.IgnoresOAuth
 }
 
-// hasReadableSecrets is Needed without the OAuth secrets that Options.PrepareTool has encrypted.
-func (s Sealing) hasReadableSecrets(t *Tool, preparedOAuth bool) bool {
+// hasReadableSecrets is NeedsSealing without the OAuth secrets that Options.PrepareTool has encrypted.
+func hasReadableSecrets(t *Tool, preparedOAuth bool) bool {
 	readable := func(name string) bool { return name != "oauth" || !preparedOAuth }
-	return s.coversCard(t) || slices.ContainsFunc(s.findSecrets(t.Kind, t.Config).names, readable)
+	return t.Card.hasSecret() || slices.ContainsFunc(findSecrets(t.Kind, t.Config).names, readable)
 }

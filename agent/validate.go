@@ -12,10 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -41,21 +39,6 @@ const (
 	maxSchema       = 64 << 10
 	maxConfig       = 16 << 10
 )
-
-// fitMemoryOwner omits TenantMemory in a store that lacks feature.SafeDefaults. There, an omitted owner
-// means the tenant, and members may be unable to read the name.
-func (a *Agent) fitMemoryOwner(r storage.Reader) error {
-	if a.MemoryOwner != TenantMemory {
-		return nil
-	}
-
-	err := feature.SafeDefaults.Require(r)
-	if fault.Is(err, fault.UnsupportedCapability) {
-		a.MemoryOwner = ""
-		return nil
-	}
-	return err
-}
 
 // normalize fills in defaults and validates a. Errors name the field.
 func (a *Agent) normalize() error {

@@ -67,8 +67,8 @@ func settle(tx storage.Tx, a settleArgs) (struct{}, error) {
 	return struct{}{}, quota.Settle(tx, a.TenantID, a.Settlement)
 }
 
-// DropBillingIDs deletes the records with which stores below version 22 have recognised repeated
-// calls. Nothing reads them, so those that the command has no room for may stay.
+// DropBillingIDs deletes the records with which old stores have recognised repeated calls. Nothing
+// reads them, so those that the command has no room for may stay.
 func DropBillingIDs(tx storage.Tx) error {
 	tenantIDs, err := tenancy.TenantIDs(tx)
 

@@ -23,7 +23,6 @@ import (
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/local"
@@ -169,10 +168,6 @@ func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp
 func (n *Node) openOutsideAgents(withOAuth func(*agent.Tool) (tool.Doer, error)) *tool.A2A {
 	kind := &tool.A2A{Client: n.w.serverClient, Files: file.AnyType{Service: n.w.files}}
 	kind.OAuth = withOAuth
-	kind.TrustsFailures = func() bool {
-		members := n.cluster.members.Load()
-		return members != nil && !feature.SafeDefaults.In(members.StoreVersion())
-	}
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
 		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
 	}
@@ -328,13 +323,6 @@ func (n *Node) repeatable(ctx context.Context, tenantID, toolID string, input js
 	return err == nil && n.w.tools.Repeatable(t, input)
 }
 
-// hasFeature reports whether the cluster's store version has a feature.
-func (n *Node) hasFeature(f feature.Feature) bool {
-	members := n.cluster.members.Load()
-
-	return members != nil && f.In(members.StoreVersion())
-}
-
 func (n *Node) openLoop() {
 	w := &n.w
 	w.runtime = loop.New(loop.Options{
@@ -345,7 +333,6 @@ func (n *Node) openLoop() {
 		Leases:    w.sessions,
 		Agents:    w.catalog,
 		Tenants:   w.directory,
-		Has:       n.hasFeature,
 		Gateway:   w.gateway,
 		Limiter:   n.w.modelLimiter,
 		Ended:     n.runEnded,

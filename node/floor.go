@@ -37,11 +37,18 @@ func (n *Node) atFloor() bool {
 	default:
 	}
 
-	var version int
-	err := n.w.replica.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
-		version, err = feature.StoreVersion(r)
-		return err
+	var reached bool
+	err := n.w.replica.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+		reached = hasReachedFloor(r)
+		return nil
 	})
+	return err == nil && reached
+}
+
+// hasReachedFloor reports whether the store is known to be at the floor. False is the safe answer after
+// a failed read, and for the empty store of a joining node: the callers wait, and ask again.
+func hasReachedFloor(r storage.Reader) bool {
+	version, err := feature.StoreVersion(r)
 	return err == nil && version >= feature.Floor
 }
 

@@ -60,7 +60,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		LeastApplied: func() uint64 { return n.cluster.membership.LeastApplied(context.Background()) },
 		MayLead:      func(r storage.Reader) error { return readable(r, who.StackID, n.o.StoreVersion) },
 		CheckClock:   func(term uint64) (uint64, error) { return n.w.clock.MayLead(term) },
-		Upgraded:     hasShortLease,
+		Upgraded:     hasReachedFloor,
 	})
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
@@ -79,13 +79,6 @@ func (n *Node) openStore(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// hasShortLease reports whether the store has feature.ShortLease. The empty store of a joining node
-// doesn't.
-func hasShortLease(r storage.Reader) bool {
-	version, err := feature.StoreVersion(r)
-	return err == nil && feature.ShortLease.In(version)
 }
 
 // checkVersion returns an error if this binary can't read the store, according to the store version in the node's own replica.

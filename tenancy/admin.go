@@ -135,9 +135,6 @@ func (d *Directory) IssueKey(ctx context.Context, by Actor, tenantID string, c K
 	if err == nil {
 		err = key.withinRightsOf(by.Auth)
 	}
-	if err == nil {
-		err = RequireRights(ctx, d.store, key.Roles, key.Scopes)
-	}
 	if err != nil {
 		return nil, false, 0, err
 	}

@@ -1,12 +1,6 @@
 package tenancy
 
-import (
-	"context"
-	"slices"
-
-	"github.com/nexixai/agentos/internal/feature"
-	"github.com/nexixai/agentos/storage"
-)
+import "slices"
 
 // Views is Administers for reads: it also returns nil for whoever has the scope platform:read.
 func (a *Auth) Views(tenantID string) error {
@@ -31,16 +25,4 @@ func (d *Directory) ViewFor(auth *Auth, tenantID string) (*Auth, error) {
 	acting.Roles = []Role{RolePlatformViewer}
 	acting.Scopes = slices.DeleteFunc(ScopesOf(acting.Roles), func(s Scope) bool { return !auth.Has(s) })
 	return acting, nil
-}
-
-// RequireRights returns fault.UnsupportedCapability if a member of the cluster may not know one of the
-// roles or scopes. Such a member would refuse to revoke the credential.
-func RequireRights(ctx context.Context, store storage.Store, roles []Role, scopes []Scope) error {
-	switch {
-	case slices.Contains(roles, RolePlatformViewer):
-		return store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return feature.Viewers.Require(s) })
-	case slices.Contains(scopes, GrantsWrite):
-		return store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return feature.GrantDefinitions.Require(s) })
-	}
-	return nil
 }

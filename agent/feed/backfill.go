@@ -14,7 +14,7 @@ import (
 //	feed-backfill               the Backfill, while it is on
 //	feed-pending/{tenant}/{run} the key of the entry that an ended run waits for
 //	feed-refused/{tenant}/{run} why the run could not be copied
-//	feed-gap                    a time in stores up to version 21, which nothing reads
+//	feed-gap                    a time in old stores, which nothing reads
 const (
 	backfillKey = "feed-backfill"
 	pendingKeys = "feed-pending/"

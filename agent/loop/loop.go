@@ -20,7 +20,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/capacity"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/model"
@@ -153,8 +152,6 @@ type Options struct {
 	Tenants Tenants
 	Gateway Gateway
 	Tools   Tools
-	// Has reports whether the cluster has a feature; nil means that it has all.
-	Has func(feature.Feature) bool
 	// Rulesets may be nil; then no rules apply to only_tool runs, and tools' errors get no excerpts.
 	Rulesets *policy.Engine
 	// Limiter admits model calls. It may be nil.

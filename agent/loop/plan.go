@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
@@ -96,9 +95,6 @@ func (w *worker) plan() (*Plan, error) {
 		}
 		w.tenant, p.MayInvoke = tenant, w.original().Auth.Has(tenancy.ToolsInvoke)
 		w.memoryOwner = a.MemoryOwner
-		if !w.r.has(feature.SafeDefaults) {
-			w.memoryOwner = cmp.Or(a.MemoryOwner, agent.TenantMemory)
-		}
 		w.caller = model.Caller{
 			Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID,
 			UserID: work.Request.Context.UserID, Exempt: work.Origin != "", BuyerID: work.BuyerID,
@@ -141,15 +137,12 @@ func (w *worker) plan() (*Plan, error) {
 	return p, err
 }
 
-// has reports whether the cluster has a feature.
-func (r *Runtime) has(f feature.Feature) bool { return r.o.Has == nil || r.o.Has(f) }
-
 // checkToolsExist fails a run that would answer without one of its agent's tools. A run that has taken a
 // step goes on, because it may have acted, and a call of the missing tool gets an error of its own.
 func (w *worker) checkToolsExist(a *agent.Agent, defined []agent.Tool, entitled []string) error {
 	tooling := &w.work.Request.Tooling
 	missing := tool.Missing(a.ToolIDs, defined, entitled, tooling.Allowlist, tooling.Denymap)
-	if len(missing) == 0 || a.OnlyTool != "" || !w.r.has(feature.SafeDefaults) {
+	if len(missing) == 0 || a.OnlyTool != "" {
 		return nil
 	}
 

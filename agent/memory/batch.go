@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -72,10 +71,6 @@ func validateChanges(namespace string, changes []Change) error {
 // it has applied. It returns an error only if that is none.
 func (s *Store) Batch(ctx context.Context, by tenancy.Actor, namespace string, changes []Change) (applied int, index uint64, err error) {
 	if err := validateChanges(namespace, changes); err != nil {
-		return 0, 0, err
-	}
-	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return feature.MemoryBatches.Require(r) })
-	if err != nil {
 		return 0, 0, err
 	}
 

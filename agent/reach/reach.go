@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -222,7 +221,7 @@ func (w *walk) addMemory(a *agent.Agent, t *agent.Tool) {
 	if tool.SearchedNamespace(t) == "" { // no run can write to a named namespace
 		perUser := a.MemoryOwner == agent.UserMemory
 		boundToPerson := binds(t, caller.UserID) || binds(t, caller.PrincipalID)
-		perUserByDefault := a.MemoryOwner == "" && feature.SafeDefaults.Require(w.store) == nil
+		perUserByDefault := a.MemoryOwner == ""
 
 		m.MixesUsers = !perUser && !perUserByDefault && !boundToPerson && a.MemoryOwner != agent.RunMemory
 		w.NeedsUser = w.NeedsUser || perUser

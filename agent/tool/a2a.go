@@ -31,9 +31,6 @@ type A2A struct {
 	// Files, if set, lets messages and results have files. ScreenFile, if set, is like Screen for those.
 	Files      A2AFiles
 	ScreenFile func(ctx context.Context, tenantID, agentID, fileID string) error
-	// TrustsFailures reports whether an omitted failed_is_crash means false, as it does in a store
-	// without feature.SafeDefaults. It may be nil.
-	TrustsFailures func() bool
 }
 
 var _ Kind = (*A2A)(nil)

@@ -37,7 +37,7 @@ type A2AConfig struct {
 	// PerCallUSD is what each call counts against limits and budgets.
 	PerCallUSD float64 `json:"per_call_usd,omitempty"`
 	// FailedIsCrash makes every failed task the seller's failure, whose text a buyer doesn't get.
-	// A config without the member counts as true, unless A2A.TrustsFailures says otherwise.
+	// A config without the member counts as true.
 	FailedIsCrash bool `json:"failed_is_crash,omitempty"`
 	// ShareMemory omits the resourceId by which an agent keeps the memories of buyers apart.
 	ShareMemory bool `json:"share_memory,omitempty"`
@@ -123,7 +123,7 @@ func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 
 	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: quote}
 	o.Credentials = credentials
-	o.FailedIsCrash = k.failedIsCrash(t)
+	o.FailedIsCrash = failedIsCrash(t)
 	o.OAuth = c.OAuth != nil
 	if c.CardKey == "" {
 		return o, nil
@@ -134,16 +134,13 @@ func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 	return o, nil
 }
 
-func (k *A2A) failedIsCrash(t *agent.Tool) bool {
+func failedIsCrash(t *agent.Tool) bool {
 	var c struct {
 		FailedIsCrash *bool `json:"failed_is_crash"`
 	}
 	_ = strictjson.Decode(t.Config, &c) // the caller has decoded the whole config
 
-	if c.FailedIsCrash != nil {
-		return *c.FailedIsCrash
-	}
-	return k.TrustsFailures == nil || !k.TrustsFailures()
+	return c.FailedIsCrash == nil || *c.FailedIsCrash
 }
 
 // CheckPolicy returns fault.PolicyBlocked if t is an outside agent that must not get a run's data.

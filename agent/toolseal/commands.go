@@ -53,13 +53,8 @@ func Request(tx storage.Tx) error {
 }
 
 func requestIfUnsealed(tx storage.Tx, _, _ string, t *agent.Tool) error {
-	if t == nil {
+	if t == nil || !agent.NeedsSealing(t) {
 		return nil
-	}
-
-	sealing, err := agent.SealingIn(tx)
-	if err != nil || !sealing.Needed(t) {
-		return err
 	}
 	return Request(tx)
 }
@@ -84,9 +79,8 @@ type sealArgs struct {
 	Expected      []byte          `json:"expected"`
 	Config        json.RawMessage `json:"config"`
 	SealedSecrets []byte          `json:"sealed_secrets"`
-	// OAuthBinding and Card are set only if URLs are sealed.
-	OAuthBinding string      `json:"oauth_binding,omitempty"`
-	Card         *agent.Card `json:"card,omitempty"`
+	OAuthBinding  string          `json:"oauth_binding,omitempty"`
+	Card          *agent.Card     `json:"card,omitempty"`
 }
 
 // digest identifies all that the sealed form of a tool depends on.
@@ -138,7 +132,7 @@ func maskedResult(result json.RawMessage) json.RawMessage {
 		}
 
 		t.NormalizeCase()
-		if everything := (agent.Sealing{URLs: true}); !everything.Needed(&t) {
+		if !agent.NeedsSealing(&t) {
 			return nil
 		}
 

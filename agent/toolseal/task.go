@@ -98,12 +98,7 @@ func (s *sealer) requestedRound(ctx context.Context) (round uint64, err error) {
 // sealAll seals the tools of all tenants, and reports whether none has failed.
 func (s *sealer) sealAll(ctx context.Context) (complete bool, err error) {
 	var tenantIDs []string
-	var sealing agent.Sealing
 	err = s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		if sealing, err = agent.SealingIn(r); err != nil {
-			return err
-		}
-
 		tenantIDs, err = tenancy.TenantIDs(r)
 		return err
 	})
@@ -111,16 +106,15 @@ func (s *sealer) sealAll(ctx context.Context) (complete bool, err error) {
 		return false, err
 	}
 
-	sealing.OAuthBinding = toolauth.Binding
 	complete = true
 	for _, tenantID := range tenantIDs {
-		tools, err := s.unsealedTools(ctx, sealing, tenantID)
+		tools, err := s.unsealedTools(ctx, tenantID)
 		if err != nil {
 			return false, err
 		}
 
 		for _, t := range tools {
-			if !s.task.Try(tenantID+"/"+t.ID, func() error { return s.seal(ctx, sealing, &t) }) {
+			if !s.task.Try(tenantID+"/"+t.ID, func() error { return s.seal(ctx, &t) }) {
 				complete = false
 			}
 		}
@@ -128,12 +122,12 @@ func (s *sealer) sealAll(ctx context.Context) (complete bool, err error) {
 	return complete, nil
 }
 
-func (s *sealer) unsealedTools(ctx context.Context, sealing agent.Sealing, tenantID string) (tools []agent.Tool, err error) {
+func (s *sealer) unsealedTools(ctx context.Context, tenantID string) (tools []agent.Tool, err error) {
 	records := tenancy.Records[agent.Tool]{Table: s.o.Commands.tools, Log: s.o.Logger}
 
 	err = s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		return r.Scan(storage.Prefix(records.Table.Key(tenantID, "")), func(key string, raw []byte) bool {
-			if t, ok := records.Readable(strings.Clone(key), raw); ok && sealing.Needed(&t) {
+			if t, ok := records.Readable(strings.Clone(key), raw); ok && agent.NeedsSealing(&t) {
 				tools = append(tools, t)
 			}
 			return true
@@ -142,24 +136,21 @@ func (s *sealer) unsealedTools(ctx context.Context, sealing agent.Sealing, tenan
 	return tools, err
 }
 
-func (s *sealer) seal(ctx context.Context, sealing agent.Sealing, t *agent.Tool) error {
+func (s *sealer) seal(ctx context.Context, t *agent.Tool) error {
 	opened := agent.OpenTool(s.o.Seal, t)
 	if err := agent.CheckOpen(opened); err != nil { // its key is lost, so only a put can repair the tool
 		s.o.Logger.Warn("failed to encrypt the URL of a tool", zap.String("tenant_id", t.TenantID), zap.Error(err))
 		return nil
 	}
 
-	sealed, err := sealing.Seal(s.o.Seal, opened)
+	sealed, err := agent.SealTool(s.o.Seal, opened, toolauth.Binding)
 	if err != nil {
 		return err
 	}
 
 	args := sealArgs{
 		TenantID: t.TenantID, ToolID: t.ID, Expected: digest(t),
-		Config: sealed.Config, SealedSecrets: sealed.SealedSecrets, OAuthBinding: sealed.OAuthBinding,
-	}
-	if sealing.URLs {
-		args.Card = sealed.Card
+		Config: sealed.Config, SealedSecrets: sealed.SealedSecrets, OAuthBinding: sealed.OAuthBinding, Card: sealed.Card,
 	}
 
 	_, _, err = s.o.Commands.seal.Do(ctx, s.o.Store, "", args)

@@ -152,7 +152,7 @@ func Notify(tx storage.Tx, tenantID string, news func() (*News, error)) error {
 	if err != nil {
 		return err
 	}
-	hooks = slices.DeleteFunc(hooks, func(w *stored) bool { return dropsEvents(tx, w.Status) || !w.wants(n) })
+	hooks = slices.DeleteFunc(hooks, func(w *stored) bool { return !w.wants(n) })
 	data, err := shareLabels(tx, tenantID, n, len(hooks))
 	if err != nil {
 		return err

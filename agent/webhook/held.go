@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -21,14 +20,6 @@ import (
 type Dropped struct {
 	DroppedEvents int64      `json:"dropped_events,omitempty"`
 	DroppedSince  *time.Time `json:"dropped_since,omitempty"`
-	// DropsEvents is the result of dropsEvents when the webhook was read. It is never stored.
-	DropsEvents bool `json:"drops_events,omitempty"`
-}
-
-// dropsEvents reports whether a webhook with a status loses its events, uncounted. In a store without
-// feature.SafeDefaults, the leader may be one that would release no held event.
-func dropsEvents(r storage.Reader, status string) bool {
-	return status == Paused && feature.SafeDefaults.Require(r) != nil
 }
 
 func heldKey(tenantID, webhookID, eventID string) string {
@@ -147,7 +138,6 @@ func (s *Service) addDropped(ctx context.Context, tenantID string, list []Webhoo
 	return s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
 		for i := 0; i < len(list) && err == nil; i++ {
 			list[i].Dropped, err = readDropped(r, tenantID, list[i].ID)
-			list[i].DropsEvents = dropsEvents(r, list[i].Status)
 		}
 		return err
 	})

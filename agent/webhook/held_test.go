@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -58,29 +57,5 @@ func TestWebhook_HoldsEventsWhilePaused(t *testing.T) {
 		if _, hook := w.last(); hook.DroppedEvents != 0 {
 			t.Errorf("after a further put: got %d dropped events, want 0", hook.DroppedEvents)
 		}
-	})
-}
-
-// Until the upgrade is final, a paused webhook says that it loses its events.
-func TestWebhook_DropsEventsBeforeTheUpgradeIsFinal(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, func(int) (int, error) { return http.StatusGone, nil })
-		want := func(version feature.Feature, drops bool) {
-			t.Helper()
-			_, _, err := w.setVersion.Do(t.Context(), w.store, "", int(version))
-			w.must(err)
-
-			hook, _, err := w.Get(t.Context(), storage.Read{}, "tnt_a", "whk_a")
-			w.must(err)
-			if hook.DropsEvents != drops {
-				t.Errorf("store version %d: got %+v, want DropsEvents %t", version, hook, drops)
-			}
-		}
-
-		want(feature.SafeDefaults-1, false)
-		w.tell("completed")
-		synctest.Wait()
-		want(feature.SafeDefaults-1, true)
-		want(feature.SafeDefaults, false)
 	})
 }

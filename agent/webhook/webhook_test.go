@@ -20,10 +20,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/form"
@@ -75,11 +73,10 @@ type world struct {
 	*testing.T
 	*webhook.Service
 	*receiver
-	store      *mem.Store
-	looked     atomic.Int64 // keys that were scanned
-	happen     storage.Call[webhook.News, struct{}]
-	secret     string
-	setVersion storage.Call[int, struct{}]
+	store  *mem.Store
+	looked atomic.Int64 // keys that were scanned
+	happen storage.Call[webhook.News, struct{}]
+	secret string
 }
 
 // counted is a store that counts the keys that scans of it return.
@@ -112,9 +109,6 @@ func newWorld(t *testing.T, answer func(n int) (int, error)) *world {
 	w := &world{T: t, receiver: &receiver{answer: answer}}
 	w.happen = storage.Define(reg, "test.happen", func(tx storage.Tx, n webhook.News) (none struct{}, err error) {
 		return none, webhook.Notify(tx, "tnt_a", func() (*webhook.News, error) { return &n, nil })
-	})
-	w.setVersion = storage.Define(reg, "test.version", func(tx storage.Tx, version int) (none struct{}, err error) {
-		return none, jsonkv.Set(tx, feature.VersionKey, version)
 	})
 	w.store = mem.New(mem.Options{Registry: reg})
 	directory := tenancy.New(tenancy.Options{Store: w.store, Commands: tenants})

@@ -25,7 +25,7 @@ type Webhook struct {
 	// DroppedEvents counts the events that were lost since DroppedSince, because too many were held during a pause.
 	DroppedEvents int64      `json:"dropped_events,omitempty"`
 	DroppedSince  *time.Time `json:"dropped_since,omitempty"`
-	// DropsEvents says that the webhook is paused and holds no events, because the cluster's upgrade isn't final.
+	// DropsEvents is never set by this release, in which a paused webhook always holds its events.
 	DropsEvents bool `json:"drops_events,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`

@@ -14,35 +14,11 @@ import (
 
 // Floor is the store version of the previous release. A node uses no store below it, so code needs no
 // gate for what that version has.
-const Floor = 21
+const Floor = 22
 
 // A Feature is a capability that all members of a cluster have to support. Its value is the store
 // version that introduced it. Each feature above Floor is a constant of this package.
 type Feature int
-
-// SafeDefaults covers the stored values, and the meanings of omitted settings, that the defaults of
-// routes, grants, redaction, memory and runs need. A member of the previous release would drop those
-// values, or would read the omissions differently.
-const SafeDefaults Feature = 22
-
-// ShortLease means that no member leads with a lease of more than half a second, so that followers may
-// elect another leader after that time.
-const ShortLease Feature = 22
-
-// Viewers covers keys and sign-in rules with the role platform_viewer, which a member of the previous
-// release would refuse as unknown.
-const Viewers Feature = 22
-
-// GrantDefinitions covers the commands that put and delete a grant together with its offers, and the
-// set that a grant belongs to.
-const GrantDefinitions Feature = 22
-
-// MemoryBatches covers the command that puts and deletes many values of memory at once.
-const MemoryBatches Feature = 22
-
-// Rekey covers the list of seal keys, values that a later key than the first has encrypted, and the
-// next private keys of members.
-const Rekey Feature = 22
 
 // The keys that a gate reads. Package peer/registry writes them.
 const (
@@ -71,20 +47,11 @@ func readVersion(r storage.Reader) (version int, stored bool, err error) {
 // In reports whether a store of the given version has the feature.
 func (f Feature) In(storeVersion int) bool { return storeVersion >= int(f) }
 
-// IsOn returns the value of a stored option whose omission means true in a store with the feature, and
-// false in an older one. A store without a version has every feature.
-func (f Feature) IsOn(r storage.Reader, option *bool) (bool, error) {
-	if option != nil {
-		return *option, nil
-	}
-
-	now, stored, err := readVersion(r)
-	return f.In(now) || !stored, err
-}
-
 // Require returns nil if the feature may be used. Otherwise it returns fault.UnsupportedCapability,
 // and the message names the members to upgrade first, or says how to finalise the upgrade. A store
 // with neither a version nor members belongs to no cluster, and has every feature.
+//
+// Any other error is a failed read. A gate must return it, and never take it for an old store.
 func (f Feature) Require(r storage.Reader) error {
 	now, stored, err := readVersion(r)
 	if err != nil || f.In(now) {

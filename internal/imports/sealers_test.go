@@ -17,7 +17,6 @@ var sealers = map[string]string{
 	"agent/schedule/triggers.go":          "listed: trigger",
 	"agent/seal.go":                       "listed: tool",
 	"agent/toolauth/config.go":            "listed: tool",
-	"agent/toolseal/task.go":              "listed: tool",
 	"agent/webhook/service.go":            "listed: webhook",
 	"backup/targets.go":                   "listed: backup_target",
 	"cmd/agentos/internal/install/add.go": "exempt: a set-up token has a key of its own, and ends",

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -164,9 +163,6 @@ type tierArgs struct {
 func (a tierArgs) checkEdition(r storage.Reader) error {
 	if a.By.Editions == "" {
 		return nil
-	}
-	if checks, err := feature.SafeDefaults.IsOn(r, nil); err != nil || !checks {
-		return err
 	}
 
 	edition, err := tiersEdition(r)

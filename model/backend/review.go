@@ -16,9 +16,9 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// Below store version 22, a backend with tenants was open to all others unless its operator closed it.
-// Each such backend gets a review. The leader closes the backend if no other tenant has called it.
-// Otherwise the review stays, and is a warning until the operator decides.
+// In an old store, a backend with tenants is open to all others unless its operator has closed it. A
+// migration gives each such backend a review. The leader closes the backend if no other tenant has
+// called it. Otherwise the review stays, and is a warning until the operator decides.
 
 // review is stored under reviewKeys and the backend's name.
 type review struct {

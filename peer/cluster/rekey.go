@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -115,10 +114,6 @@ func errLacksSealKey() error {
 
 // checkReplaceable returns an error if a key that the cluster doesn't know must not be announced.
 func (m *Membership) checkReplaceable(ctx context.Context, key trust.SealKey, force bool) error {
-	if err := m.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return feature.Rekey.Require(r) }); err != nil {
-		return err
-	}
-
 	record := m.o.Members.Cluster()
 	active, isHeld := m.o.Seal.Active()
 	if _, err := m.o.Seal.Open(SealedCA, record.CAKey); err != nil || !isHeld {

@@ -42,13 +42,8 @@ func applyOffer(tx storage.Tx, p *registry.Peering, grant *registry.Grant, in *i
 	}
 	terms := offer.At(tx.Now()).Terms
 	if !terms.Priced() || accepted != nil && !terms.Exceeds(accepted) {
-		fixedSchema, err := offer.FixesSchema(tx)
-		if err != nil {
-			return err
-		}
-
 		in.Terms, in.PrivateMemory = &terms, !offer.SharesAnyNamespace()
-		in.Offer = &partner.Offer{Terms: terms, FixedSchema: fixedSchema, Stream: offer.Stream}
+		in.Offer = &partner.Offer{Terms: terms, FixedSchema: offer.FixesSchema(), Stream: offer.Stream}
 		in.Withheld = in.Withheld || offer.Journal == registry.JournalWithheld
 		return nil
 	}

@@ -127,7 +127,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 
 	granting := p
 	granting.Exports = []registry.Grant{g}
-	done.Offer = listed(tx, *o, &granting, tx.Now())
+	done.Offer = listed(*o, &granting, tx.Now())
 	return done, registry.PutOffer(tx, a.By, &p, o, g)
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -26,10 +25,7 @@ func (s *Seller) PlanGrant(ctx context.Context, by tenancy.Actor, put GrantPut, 
 			tx: storage.NewGroup(r, time.Now()), planned: planned,
 		}
 		change, err = w.put()
-		if err != nil || !change.Writes() {
-			return err
-		}
-		return feature.GrantDefinitions.Require(r)
+		return err
 	})
 	return change, err
 }

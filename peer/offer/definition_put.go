@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/reach"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -40,20 +39,13 @@ type GrantChange struct {
 
 // PutGrant stores a grant of the caller's tenant with its offers, in one command.
 func (s *Seller) PutGrant(ctx context.Context, by tenancy.Actor, put GrantPut) (*GrantChange, uint64, error) {
-	if err := cmp.Or(put.Grant.validate(), s.requireDefinitions(ctx)); err != nil {
+	if err := put.Grant.validate(); err != nil {
 		return nil, 0, err
 	}
 
 	args := putGrantArgs{By: by.ForTenant(), GrantPut: put}
 	change, index, err := s.commands.putGrant.Do(ctx, s.store, id.New(id.Command), args)
 	return &change, index, err
-}
-
-// requireDefinitions keeps the commands of definitions from a leader that doesn't know them.
-func (s *Seller) requireDefinitions(ctx context.Context) error {
-	return s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
-		return feature.GrantDefinitions.Require(r)
-	})
 }
 
 func (c *Commands) evalPutGrant(tx storage.Tx, a putGrantArgs) (GrantChange, error) {
@@ -432,10 +424,6 @@ type deleteGrantArgs struct {
 
 // DeleteGrant deletes a grant of the caller's tenant, and its offers.
 func (s *Seller) DeleteGrant(ctx context.Context, by tenancy.Actor, grantID string) (uint64, error) {
-	if err := s.requireDefinitions(ctx); err != nil {
-		return 0, err
-	}
-
 	_, index, err := s.commands.deleteGrant.Do(ctx, s.store, id.New(id.Command), deleteGrantArgs{By: by.ForTenant(), GrantID: grantID})
 	return index, err
 }

@@ -159,11 +159,7 @@ func (c *Commands) showOffer(r storage.Reader, o *registry.Offer, now time.Time)
 		d.Journal = registry.JournalFull
 	}
 
-	fixed, err := o.FixesSchema(r)
-	if err != nil {
-		return d, err
-	}
-	if !fixed {
+	if !o.FixesSchema() {
 		d.FixedSchema = new(false)
 	}
 

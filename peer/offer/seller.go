@@ -152,12 +152,10 @@ type Listed struct {
 }
 
 // listed returns o with the terms, the journal and the rule for schemas that are in effect under p.
-func listed(r storage.Reader, o registry.Offer, p *registry.Peering, now time.Time) Listed {
+func listed(o registry.Offer, p *registry.Peering, now time.Time) Listed {
 	l := Listed{Offer: o, Granted: o.GrantedBy(p), Pseudonymous: p.Pseudonymous}
 	l.Conditions = o.At(now)
-	if fixed, err := o.FixesSchema(r); err == nil {
-		l.FixedSchema = &fixed
-	}
+	l.FixedSchema = new(o.FixesSchema())
 	if p.TrustDomain != "" {
 		l.BoundPartner = caller.PartnerValue(p.TrustDomain, o.PartnerTenantID)
 	}
@@ -271,7 +269,7 @@ func (s *Seller) List(ctx context.Context, read storage.Read, tenantID string) (
 				p, _ := registry.GetPeering(r, o.PeeringID) // one that can't be read grants nothing
 				peerings[o.PeeringID] = &p
 			}
-			list = append(list, listed(r, o, peerings[o.PeeringID], time.Now()))
+			list = append(list, listed(o, peerings[o.PeeringID], time.Now()))
 		}
 		return err
 	})
@@ -333,7 +331,7 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 			p, err = registry.GetPeering(r, p.ID)
 		}
 		for i := 0; i < len(offers) && err == nil; i++ {
-			o := listed(r, offers[i], &p, time.Now())
+			o := listed(offers[i], &p, time.Now())
 			tenant, noTenant := tenancy.GetTenant(r, o.TenantID)
 			a, noAgent := s.commands.agents.Agent(r, o.TenantID, o.AgentID)
 			if !o.Granted || noTenant != nil || tenant.Status != tenancy.Active || noAgent != nil || a.Status == agent.Inactive {

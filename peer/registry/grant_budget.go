@@ -104,10 +104,7 @@ func (p *Peering) ExhaustedBudgets(r storage.Reader, offers []OfferSummary, now 
 		if err != nil {
 			return nil, err
 		}
-		lowersCap, err := g.Budget().LowersCap(r)
-		if err != nil {
-			return nil, err
-		}
+		lowersCap := g.Budget().LowersCap()
 		if fault.Is(spend.Check(*g.Budget(), g.smallestReservation(offers, lowersCap, now)), fault.QuotaExceeded) {
 			list = append(list, ExhaustedBudget{TenantID: g.TenantID, ResetsAt: spend.Status(*g.Budget()).ResetsAt})
 		}

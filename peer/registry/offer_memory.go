@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -164,11 +163,6 @@ func updateMemory(tx storage.Tx, peeringID string, exports []Grant) error {
 		return err
 	}
 
-	version, err := feature.StoreVersion(tx)
-	if err != nil {
-		return err
-	}
-
 	next := grantMemory{}
 	for _, g := range exports {
 		former, _ := before.Export(g.TenantID)
@@ -176,7 +170,7 @@ func updateMemory(tx storage.Tx, peeringID string, exports []Grant) error {
 
 		tracked := kept[g.TenantID] != memoryByGrant || change.memoryRemoved
 		switch {
-		case change.replaced && g.resemblesOffer() && feature.SafeDefaults.In(version):
+		case change.replaced && g.resemblesOffer():
 			next[g.TenantID] = memoryForAllAgents
 		case tracked && !change.replaced:
 			next[g.TenantID] = change.apply(kept[g.TenantID])

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -32,8 +31,8 @@ type Offer struct {
 	Conditions
 	// Listed puts the agent's name on this organisation's card.
 	Listed bool `json:"listed,omitempty"`
-	// FixedSchema makes answers fit the agent's output schema, also if a run has its own. For
-	// nil, see FixesSchema.
+	// FixedSchema makes answers fit the agent's output schema, also if a run has its own.
+	// Nil means true.
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
 	// Stream sends the text of answers while it is generated, also if the journal is withheld.
 	Stream bool `json:"stream,omitempty"`
@@ -103,9 +102,7 @@ func (o *Offer) key() string {
 }
 
 // FixesSchema reports whether answers must fit the agent's output schema.
-func (o *Offer) FixesSchema(r storage.Reader) (bool, error) {
-	return feature.SafeDefaults.IsOn(r, o.FixedSchema)
-}
+func (o *Offer) FixesSchema() bool { return o.FixedSchema == nil || *o.FixedSchema }
 
 // SharesAnyNamespace reports whether o has a consent to share memory that names no namespaces yet.
 func (o *Offer) SharesAnyNamespace() bool { return o.ShareMemory && o.SharedNamespaces == nil }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -27,10 +26,6 @@ type SealKeyAnnouncement struct {
 
 // announceSealKey appends a key to the cluster's list, unless the list has that key.
 func announceSealKey(tx storage.Tx, a SealKeyAnnouncement) (Cluster, error) {
-	if err := feature.Rekey.Require(tx); err != nil {
-		return Cluster{}, err
-	}
-
 	c, err := GetCluster(tx)
 	if err != nil {
 		return Cluster{}, err

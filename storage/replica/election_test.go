@@ -18,7 +18,7 @@ type standardCluster struct {
 	count storage.Call[string, int]
 }
 
-// upgradedKey is the argument of the write that makes the upgrade of a standardCluster final.
+// upgradedKey is the argument of the write after which Options.Upgraded holds in a standardCluster.
 const upgradedKey = "upgraded"
 
 func newStandardCluster(t *testing.T, upgraded bool) *standardCluster {
@@ -47,7 +47,7 @@ func (c *standardCluster) write(t *testing.T, at *node, key string) {
 }
 
 // A silent leader is replaced soon after the timeout, but never before it: that would break the lease.
-// Until the upgrade is final, the leader may have the lease of Preview 9, which lasts a second.
+// Until Options.Upgraded holds, the leader may have a lease that lasts a second.
 //
 // Requirements: N3.
 func TestElection_AfterTimeout(t *testing.T) {
@@ -83,7 +83,7 @@ func TestElection_AfterTimeout(t *testing.T) {
 	}
 }
 
-// The lease is short before the upgrade is final, because followers may learn of that before the leader.
+// The lease is short before Options.Upgraded holds, because followers may learn of that before the leader.
 func TestElection_LeaseEndsFirst(t *testing.T) {
 	onlySimulate(t, func(t *testing.T) {
 		c := newStandardCluster(t, false)

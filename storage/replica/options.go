@@ -69,9 +69,9 @@ type Options struct {
 	// that nothing goes on with a time from before the check. Optional.
 	CheckClock func(term uint64) (steps uint64, err error)
 
-	// Upgraded reports from the state whether every member that may lead has the lease of this release,
-	// which is half as long as that of Preview 9. Only then does a follower halve its election timeout.
-	// nil means never. It must not block.
+	// Upgraded reports from the state whether no member of an unsupported release can lead any more. Such
+	// a leader may have a lease that is twice as long, so a follower doubles its election timeout until
+	// then. nil means never. It must not block.
 	Upgraded func(storage.Reader) bool
 
 	// Fast shortens raft's timeouts to about a third, for tests and demonstrations.

@@ -30,7 +30,7 @@ type Budget struct {
 	MaxCostUSD *float64 `json:"max_cost_usd"` // a missing amount must not pass for zero
 	Window     string   `json:"window"`
 	// LowerCap lowers the cap of a bought run to the rest of the budget, instead of refusing the run.
-	// Nil means true in a store with feature.SafeDefaults.
+	// Nil means true.
 	LowerCap *bool `json:"lower_cap,omitempty"`
 	// MaxConcurrentRuns limits the slots of a principal or a buyer; nil means no limit.
 	MaxConcurrentRuns *int64    `json:"max_concurrent_runs,omitempty"`

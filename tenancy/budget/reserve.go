@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/internal/spending"
@@ -109,21 +108,17 @@ func (s Set) Left() Left {
 }
 
 // Cap returns the least that is unspent of the budgets that lower the cap of a bought run.
-func (s Set) Cap(r storage.Reader) (int64, error) {
+func (s Set) Cap() int64 {
 	least := int64(math.MaxInt64)
 
 	for _, c := range s.counters {
 		for _, l := range c.limits {
-			lowers, err := feature.SafeDefaults.IsOn(r, l.LowerCap)
-			if err != nil {
-				return 0, err
-			}
-			if lowers {
+			if l.LowerCap == nil || *l.LowerCap {
 				least = min(least, c.balance(l).Unspent())
 			}
 		}
 	}
-	return least, nil
+	return least
 }
 
 // Reserve reserves nusd in every budget, after Check has allowed it.

@@ -177,11 +177,6 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 	if err := i.validate(by.Auth); err != nil {
 		return nil, false, 0, err
 	}
-	for _, r := range i.Rules {
-		if err := tenancy.RequireRights(ctx, s.o.Store, r.Roles, r.Scopes); err != nil {
-			return nil, false, 0, err
-		}
-	}
 
 	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForPlatform(), Issuer: i})
 	if err != nil {

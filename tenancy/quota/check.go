@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -105,23 +104,14 @@ func ReadLeft(r storage.Reader, t *tenancy.Tenant, by budget.Spender, now time.T
 		return Left{}, err
 	}
 
-	left := Left{Cost: own.Left(), UnspentTokens: math.MaxInt64, FreeTokens: math.MaxInt64}
-	if left.Cap, err = own.Cap(r); err != nil {
-		return Left{}, err
-	}
-	tenantLowers, err := feature.SafeDefaults.IsOn(r, nil) // the tenant's budget has no such option
-	if err != nil {
-		return Left{}, err
-	}
+	left := Left{Cost: own.Left(), Cap: own.Cap(), UnspentTokens: math.MaxInt64, FreeTokens: math.MaxInt64}
 
 	for _, b := range budgets {
 		if b.Unit == "usd" {
 			cost := spending.Balance{Limit: NUSD(b.Limit), Spent: money.Round(b.Spent), Reserved: money.Round(b.Reserved)}
 			left.Cost.Unspent = min(left.Cost.Unspent, cost.Unspent())
 			left.Cost.Free = min(left.Cost.Free, cost.Free())
-			if tenantLowers {
-				left.Cap = min(left.Cap, cost.Unspent())
-			}
+			left.Cap = min(left.Cap, cost.Unspent()) // the tenant's budget always lowers the cap
 			continue
 		}
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/internal/spending"
@@ -90,14 +89,12 @@ type GrantBudget struct {
 	MaxCostUSD float64 `json:"max_cost_usd"`
 	Window     string  `json:"window"` // minute, hour, day or month
 	// LowerCap lowers the cap of a priced run to the rest of the budget, instead of refusing the run.
-	// Nil means true in a store with feature.SafeDefaults.
+	// Nil means true.
 	LowerCap *bool `json:"lower_cap,omitempty"`
 }
 
 // LowersCap reports whether LowerCap is on.
-func (b *GrantBudget) LowersCap(r storage.Reader) (bool, error) {
-	return feature.SafeDefaults.IsOn(r, b.LowerCap)
-}
+func (b *GrantBudget) LowersCap() bool { return b.LowerCap == nil || *b.LowerCap }
 
 // ValidWindow reports whether name is a kind of budget window.
 func ValidWindow(name string) bool { return spending.Index(name) >= 0 }

@@ -96,9 +96,8 @@ func TestWebhooks_LostEvents(t *testing.T) {
 
 	const dropped = `"dropped_events":3,"dropped_since":"2026-12-25T07:00:00Z"`
 	for members, wants := range map[string]map[string]bool{
-		`"drops_events":true`:  {"events are lost": true, "events are held": false},
-		`"drops_events":false`: {"events are lost": false, "events are held": true, "dropped since": false},
-		dropped:                {"3 events dropped since": true, "2026-12-25 07:00:00": true},
+		`"dropped_events":0`: {"events are held": true, "dropped since": false},
+		dropped:              {"3 events dropped since": true, "2026-12-25 07:00:00": true},
 	} {
 		api.fixed["GET /v1/webhooks/whk_a"] = `{"webhook":{"webhook_id":"whk_a","status":"paused","paused_because":"Gone.",` + members + `}}`
 		page := b.page(base + "/webhooks/whk_a")

@@ -30,16 +30,13 @@ func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *run.RunOptio
 		}
 	}
 	ad := &admission{counter: state.Counter{Limit: asked, Inbound: true}}
-	lowersCap := false
 	if in.Budget != nil {
 		var err error
-		if lowersCap, err = in.Budget.LowersCap(tx); err != nil {
-			return nil, err
-		}
 		if ad.spend, err = quota.ReadGrantSpend(tx, in.Create.TenantID, in.Origin.PeeringID, in.Origin.TenantID, tx.Now()); err != nil {
 			return nil, err
 		}
 	}
+	lowersCap := in.Budget != nil && in.Budget.LowersCap()
 	if granted := in.grantedCost(ad.spend, lowersCap); granted < asked[state.Cost] {
 		ad.counter.Limit[state.Cost], ad.counter.Source[state.Cost] = granted, state.ByGrant
 	}

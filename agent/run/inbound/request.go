@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -55,7 +54,7 @@ func (c *Commands) applyRules(r storage.Reader, in *Inbound, o *run.RunOptions) 
 
 	// The timeout of a child run is only what is left of a default, and so isn't the whole time.
 	inheritsDefault := in.DefaultDeadline && a.Given&(run.GivenTimeout|run.GivenWait) == run.GivenTimeout
-	if inheritsDefault && feature.SafeDefaults.Require(r) == nil {
+	if inheritsDefault {
 		mostMS := run.DefaultPersonWait.Milliseconds()
 		a.PersonWaitMS = min(mostMS, *cmp.Or(defaults.MaxWaitMS, &mostMS))
 	}

@@ -74,7 +74,7 @@ func (c *Commands) awaitBudget(tx storage.Tx, st *state.State, f *run.Forwarding
 	f.OfferID = eventID // so that a retry of the command is recognised
 	refusal := reservedAt(f.Target(), why)
 	refusal.Unsent = true
-	recordRefusal(tx, f, refusal)
+	recordRefusal(f, refusal)
 	return c.proceed(tx, st, f, eventID)
 }
 

@@ -149,7 +149,7 @@ func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err err
 		if f.Phase != run.Held || a.Target < 0 || a.Target >= len(f.Targets) {
 			return errPhase(f)
 		}
-		if len(a.Skipped) > 0 && trail.Enabled(tx) {
+		if len(a.Skipped) > 0 {
 			f.Skipped = run.WithPassed(f.Skipped, a.Skipped...)
 		}
 		if f.Next = a.Target; f.Target().Local {
@@ -207,7 +207,7 @@ func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, e
 		}
 		f.Phase, f.Sent = run.Held, nil
 		st.WithdrawOffer()
-		left := recordRefusal(tx, f, a.Why)
+		left := recordRefusal(f, a.Why)
 		if canceled := st.CancelMS != 0; !canceled && left && tx.Now().UnixMilli() < st.DeadlineMS {
 			return c.proceed(tx, st, f, a.EventID)
 		} else if err := st.SaveForwarding(tx, f); err != nil {
@@ -241,7 +241,7 @@ func (c *Commands) proceed(tx storage.Tx, st *state.State, f *run.Forwarding, ev
 			return err
 		}
 		why := fault.Of(err)
-		left = recordRefusal(tx, f, refusedHere(t, why))
+		left = recordRefusal(f, refusedHere(t, why))
 	}
 	if err := st.SaveForwarding(tx, f); err != nil {
 		return err
@@ -291,7 +291,7 @@ func (c *Commands) executeHere(tx storage.Tx, st *state.State, f *run.Forwarding
 	st.PersonWaitMS = max(st.PersonWaitMS, args.PersonWaitMS)
 	st.DeadlineMS, st.MaxWaitMS = st.DeadlineMS+waited, st.MaxWaitMS+waited
 	rec.Options, rec.DeadlineMS = &options, st.DeadlineMS
-	rec.Route = localRoute(tx, f)
+	rec.Route = &run.LocalRoute{RouteID: f.RouteID, PassedOver: f.PassedOver()}
 	raw, err := storage.Encode(rec)
 	if err != nil {
 		return err
@@ -356,10 +356,10 @@ func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
 
 // recordRefusal records why the current target does not take the run, and moves on to the next one that has not permanently refused. It
 // returns false if there is none. After a temporary refusal, only the relay moves on to a higher tier.
-func recordRefusal(r storage.Reader, f *run.Forwarding, why run.Refusal) bool {
+func recordRefusal(f *run.Forwarding, why run.Refusal) bool {
 	earlier, refusedBefore := f.Refusals[f.Next]
 	sentBefore := refusedBefore && !earlier.Unsent
-	why.Unsent = why.Unsent && !sentBefore && trail.Enabled(r)
+	why.Unsent = why.Unsent && !sentBefore
 
 	if f.Refusals == nil {
 		f.Refusals = make(map[int]run.Refusal)

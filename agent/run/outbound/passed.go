@@ -14,7 +14,7 @@ import (
 // auditMove writes a record about the current target, unless the run has never left its first one. It
 // doesn't save f.
 func auditMove(tx storage.Tx, st *state.State, f *run.Forwarding, record func(*trail.Run, storage.Tx, *run.Forwarding) error) error {
-	if !trail.HasMoved(f) || !trail.Enabled(tx) {
+	if !trail.HasMoved(f) {
 		return nil
 	}
 
@@ -33,14 +33,6 @@ func markAccepted(tx storage.Tx, st *state.State, f *run.Forwarding) error {
 
 	f.Phase = run.Accepted
 	return auditMove(tx, st, f, (*trail.Run).RecordAcceptance)
-}
-
-// localRoute returns what a run keeps of f when it returns to this cluster.
-func localRoute(r storage.Reader, f *run.Forwarding) *run.LocalRoute {
-	if !trail.Enabled(r) {
-		return nil
-	}
-	return &run.LocalRoute{RouteID: f.RouteID, PassedOver: f.PassedOver()}
 }
 
 // leftExecutor returns the entry for the executor of a run that is replaced.

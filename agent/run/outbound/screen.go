@@ -16,7 +16,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
@@ -87,7 +86,6 @@ func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact 
 		return o, nil
 	}
 	ids := []string{redact}
-	addsPatterns := false
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
 		tenant, err := s.tenants.Tenant(r, tenantID)
 		if err != nil {
@@ -95,13 +93,6 @@ func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact 
 		}
 		if ids = append(ids, tenant.DefaultPolicyID); redact != "" {
 			o.pseudonymKey = pseudonymKey(tenant)
-		}
-		if redact == policy.DefaultID {
-			err := feature.SafeDefaults.Require(r)
-			if err != nil && !fault.Is(err, fault.UnsupportedCapability) {
-				return err
-			}
-			addsPatterns = err == nil
 		}
 
 		local, err := s.agents.Agent(r, tenantID, agentID)
@@ -140,7 +131,7 @@ func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact 
 		all = append(all, rules)
 	}
 
-	if addsPatterns {
+	if redact == policy.DefaultID {
 		o.redacting, err = o.redacting.WithPatternsOf(all)
 	}
 	return o, err

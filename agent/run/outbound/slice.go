@@ -88,7 +88,7 @@ func sliceRefused(err error) bool {
 // skipTarget moves on from a target that the run can't afford, or ends the run if it was the last.
 func (c *Commands) skipTarget(tx storage.Tx, st *state.State, f *run.Forwarding, why *fault.Error, eventID string) error {
 	f.OfferID = eventID // so that a retry of the command is recognised
-	if recordRefusal(tx, f, refusedHere(f.Target(), why)) {
+	if recordRefusal(f, refusedHere(f.Target(), why)) {
 		return c.proceed(tx, st, f, eventID)
 	}
 	if err := st.SaveForwarding(tx, f); err != nil {

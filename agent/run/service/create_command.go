@@ -16,7 +16,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/internal/trail"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
@@ -174,10 +173,9 @@ func (a *CreateArgs) NewState(tx storage.Tx, tenant *tenancy.Tenant, o *run.RunO
 	st.SetOptions(o)
 	st.PersonWaitMS = a.PersonWaitMS
 
+	st.Effects = state.NoEffects
 	if a.source != nil {
 		st.Effects = a.source.Effects
-	} else if feature.SafeDefaults.Require(tx) == nil {
-		st.Effects = state.NoEffects
 	}
 
 	if a.Forwarding != nil {
@@ -188,7 +186,6 @@ func (a *CreateArgs) NewState(tx storage.Tx, tenant *tenancy.Tenant, o *run.RunO
 
 // Write stores a new run, whose journal has been written, and gives it to whoever is to work on it.
 func (a *CreateArgs) Write(tx storage.Tx, st *state.State, o *run.RunOptions, peer Peer) error {
-	a.dropUnsupported(tx)
 	rec, err := a.encodeRecord(st, o)
 	if err != nil {
 		return err
@@ -318,7 +315,7 @@ func (a *CreateArgs) getsPersonWait(r storage.Reader, defaults agent.RunDefaults
 		return false
 	}
 	if a.Given&run.GivenTimeout == 0 {
-		return feature.SafeDefaults.Require(r) == nil
+		return true
 	}
 
 	sourceID := cmp.Or(a.ResumeOf, a.Retries)
@@ -383,17 +380,6 @@ func (a *CreateArgs) encodeRecord(st *state.State, o *run.RunOptions) ([]byte, e
 	}
 	head[len(head)-1] = ','
 	return append(head, a.Record[1:]...), nil
-}
-
-// dropUnsupported removes the targets that were passed over, unless all members would keep them.
-func (a *CreateArgs) dropUnsupported(r storage.Reader) {
-	skips := a.Forwarding != nil && len(a.Forwarding.Skipped) > 0
-	if skips && !trail.Enabled(r) {
-		a.Forwarding.Skipped = nil
-	}
-	if a.Route != nil && !trail.Enabled(r) {
-		a.Route = nil
-	}
 }
 
 // recordCreate writes the audit record of a run's creation.

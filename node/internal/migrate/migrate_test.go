@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -93,12 +94,57 @@ func TestMigrations_Once(t *testing.T) {
 			s.writeSamples()
 
 			raise(s)
-			s.wantApplied(applied{namespaces: true, privateMemory: true, sealRequests: 1})
+			s.wantApplied(applied{namespaces: true, privateMemory: true, sealRequests: 2})
 
 			s.writeSamples()
 			s.raiseToFloor()
 			s.reset("second")
-			s.wantApplied(applied{sealRequests: 1})
+			s.wantApplied(applied{sealRequests: 2})
 		})
+	}
+}
+
+// Whoever raises a store to version 22 does all that finalising it does. Otherwise a tenant's backend
+// would stay open to other tenants, and the secrets in URLs would stay unencrypted.
+//
+// Requirements: N5.
+func TestMigrations_Version22(t *testing.T) {
+	t.Parallel()
+	const reviewKey = "model/connected/reviews/own"
+	billingKey := tenancy.TenantKey(sellerID, "billed", "call_1")
+
+	for name, raise := range map[string]func(*oldStore){
+		"leader":  (*oldStore).raiseToFloor,
+		"restore": func(s *oldStore) { s.reset("first") },
+		"follower": func(s *oldStore) {
+			do(s, s.commands.Update, member(22))
+			do(s, s.commands.RaiseVersion, tenancy.By{})
+		},
+	} {
+		for _, from := range []int{1, 21} {
+			t.Run(fmt.Sprintf("%s from %d", name, from), func(t *testing.T) {
+				s := newOldStore(t, from)
+				do(s, s.set, records{
+					"tenants/" + sellerID:          `{}`,
+					"model/connected/backends/own": `{"name":"own","tenants":["tnt_seller"]}`,
+					billingKey:                     `{}`,
+				})
+
+				raise(s)
+
+				has := func(key string) bool {
+					return read(s, func(r storage.Reader) ([]byte, error) { return r.Get(key) }) != nil
+				}
+				if !has(reviewKey) {
+					t.Error("got no review of the tenant's backend, want one")
+				}
+				if has(billingKey) {
+					t.Error("got a billing id, want none")
+				}
+				if s.sealRequests() == 0 {
+					t.Error("got no request to seal the tools, want one")
+				}
+			})
+		}
 	}
 }

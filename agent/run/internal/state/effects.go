@@ -12,7 +12,7 @@ type Effects uint8
 
 // What is known about a run's effects.
 const (
-	// EffectsUnrecorded is for runs from below store version 22, of which only the journal can tell.
+	// EffectsUnrecorded is for runs that were stored without their effects. Only the journal can tell.
 	EffectsUnrecorded Effects = iota
 	// NoEffects: all calls so far were repeatable, or haven't reached their tools.
 	NoEffects

@@ -8,13 +8,9 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/audit"
 )
-
-// Enabled reports whether all members keep Forwarding.Audited, without which records would be repeated.
-func Enabled(r storage.Reader) bool { return feature.SafeDefaults.Require(r) == nil }
 
 // MayRefuse reports whether an event may say that policy or a budget has refused something. It decodes
 // nothing, because every event passes here.
@@ -40,7 +36,7 @@ func (r *Run) RecordEvent(tx storage.Tx, d *event.Draft, f *run.Forwarding) erro
 	if err := r.recordRefusal(tx, &failed); err != nil {
 		return err
 	}
-	if f == nil || !Enabled(tx) {
+	if f == nil {
 		return nil
 	}
 	return r.recordEnd(tx, f, failed.Error.Uncertain())

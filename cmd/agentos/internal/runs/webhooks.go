@@ -102,9 +102,6 @@ func webhookRows(t *cli.Table, v *client.Webhook) {
 	if v.PausedBecause != "" {
 		t.Row("reason", v.PausedBecause)
 	}
-	if v.DropsEvents {
-		t.Row("new events", "lost, because the cluster's upgrade isn't final")
-	}
 	if v.DroppedEvents > 0 {
 		t.Row("dropped events", v.DroppedEvents)
 		t.Row("dropped since", v.DroppedSince)
