@@ -111,19 +111,24 @@ func (r *rollingCluster) rollUnderLoad(t *testing.T, upgradeFirst func(*testing.
 		if round > 0 {
 			r.restart(t, r.Nodes[0], current)
 		}
-		r.followFirst(t)
+		r.alternateLeaders(t)
+		r.restartOthers(t, current)
 		clustertest.AwaitStoreVersions(t, r.Cluster, 0, newest, newest, newest, floor)
 		if floor == newest { // nothing to finalise: the way back stays open
 			agentos(t, append([]string{"cluster", "finalize"}, clustertest.AdminFlags(t, r.Cluster, 0)...)...)
 		}
 
 		r.restart(t, r.Nodes[0], old)
-		r.followFirst(t)
+		if form.Long() { // the upgrade has had the same pairs of leaders
+			r.alternateLeaders(t)
+		}
+		r.restartOthers(t, old)
 		clustertest.AwaitStoreVersions(t, r.Cluster, 0, floor, floor, floor, floor)
 		r.checkAllServe(t)
 	}
 
 	stopLoad()
+	t.Logf("the load has created %d runs", load.Acks)
 	load.Check(t)
 	r.Equal(t)
 }
@@ -131,7 +136,7 @@ func (r *rollingCluster) rollUnderLoad(t *testing.T, upgradeFirst func(*testing.
 // startLoad creates runs until stop is called. The short form paces them, to save CPU time.
 func startLoad(t *testing.T, load *clustertest.Load) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	pace := time.Tick(form.Pick(100*time.Millisecond, time.Millisecond))
+	pace := time.Tick(form.Pick(200*time.Millisecond, time.Millisecond))
 
 	var wg sync.WaitGroup
 	for worker := range load.Clients {
@@ -178,16 +183,19 @@ func (r *rollingCluster) upgradeFirstAsLeader(t *testing.T) {
 	}
 }
 
-// followFirst lets the first member, which runs another binary than the others, take over from one of
-// them and hand back. It then restarts the others with that binary.
-func (r *rollingCluster) followFirst(t *testing.T) {
+// alternateLeaders lets the first member take over from the second, which runs the other binary, and hand back.
+func (r *rollingCluster) alternateLeaders(t *testing.T) {
 	t.Helper()
 	first, second := r.Nodes[0], r.Nodes[1]
 	r.handOver(t, second, first)
 	r.handOver(t, first, second)
+}
 
+// restartOthers restarts all members but the first, one at a time.
+func (r *rollingCluster) restartOthers(t *testing.T, binary string) {
+	t.Helper()
 	for _, n := range r.Nodes[1:] {
-		r.restart(t, n, first.Binary)
+		r.restart(t, n, binary)
 	}
 }
 
