@@ -2,12 +2,11 @@ package imports_test
 
 import (
 	"go/ast"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
 	"testing"
-
-	"github.com/nexixai/agentos/internal/feature"
 )
 
 // storeVersionText matches a store version in a comment, a message or a help text.
@@ -15,17 +14,35 @@ var storeVersionText = regexp.MustCompile(`(?i)\bstores?\s+(?:(?:up to|below|abo
 
 // Raising the floor must leave no gate and no mention of a version that every store has.
 func TestFloor_NoOldVersions(t *testing.T) {
+	floor := readFloor(t)
+
 	for _, f := range parse(t) {
 		if f.test || within(f.path, "tests") || within(f.path, "node/internal/migrate") {
 			continue
 		}
 
 		for _, version := range namedStoreVersions(f.ast) {
-			if version <= feature.Floor {
-				t.Errorf("%s: got store version %d, want only versions above the floor, %d", f.path, version, feature.Floor)
+			if version <= floor {
+				t.Errorf("%s: got store version %d, want only versions above the floor, %d", f.path, version, floor)
 			}
 		}
 	}
+}
+
+// readFloor reads feature.Floor from the source, because this package must not import that one.
+func readFloor(t *testing.T) int {
+	t.Helper()
+	source, err := os.ReadFile(root + "/internal/feature/feature.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	match := regexp.MustCompile(`(?m)^const Floor = (\d+)$`).FindSubmatch(source)
+	if match == nil {
+		t.Fatal("got no constant Floor in package feature, want one")
+	}
+	floor, _ := strconv.Atoi(string(match[1])) // it has only digits
+	return floor
 }
 
 // namedStoreVersions returns the store versions in a file's texts and in its constants of type Feature.

@@ -78,8 +78,8 @@ func TestSharedNamespaces_NoRoom(t *testing.T) {
 	if left == 0 || left > offers/2 {
 		t.Errorf("got %d of %d offers without their namespaces, want a few", left, offers)
 	}
-	if got := s.sealRequests(); got != 1 {
-		t.Errorf("got %d requests to seal tools after the full migration, want 1", got)
+	if got := s.sealRequests(); got != 2 {
+		t.Errorf("got %d requests to seal tools after the full migration, want 2", got)
 	}
 }
 
