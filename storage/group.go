@@ -61,6 +61,9 @@ func (g *Group) SetNow(t time.Time) { g.now = t.UTC() }
 // time.
 func (g *Group) Bytes() int { return g.bytes }
 
+// Room returns how many more bytes the current command may write.
+func (g *Group) Room() int { return g.ceiling - g.bytes }
+
 // Empty reports whether the group changes nothing.
 func (g *Group) Empty() bool { return g.tree.Len() == 0 && len(g.ranges) == 0 }
 

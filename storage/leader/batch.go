@@ -16,21 +16,23 @@ type Outcome struct {
 	Errors map[int]string `json:"errors,omitempty"`
 }
 
-// headroom is how many bytes a batch of several items leaves for the rest of its command.
+// headroom is how many bytes a batch of several items leaves for the rest of its command,
+// however much the command has written before the batch.
 const headroom = 16 << 10
 
 // Batch calls do for the items 0 to n-1 within a command. The writes of an item that fails are
 // undone, and the batch goes on. It ends at an item that doesn't fit into the command any more;
 // only one that doesn't fit into an empty batch has failed.
 func Batch(tx storage.Tx, n int, do func(i int) error) (out Outcome) {
-	written := func() int { return 0 }
+	room := func() int { return storage.MaxCommandBytes }
 	if g, ok := tx.(*storage.Group); ok {
-		written = g.Bytes
+		room = g.Room
 	}
-	for before := written(); out.Tried < n; out.Tried++ {
-		alone := written() == before
+
+	for before := room(); out.Tried < n; out.Tried++ {
+		alone := room() == before
 		err := storage.Attempt(tx, func() error {
-			if err := do(out.Tried); err != nil || alone || written()-before <= storage.MaxCommandBytes-headroom {
+			if err := do(out.Tried); err != nil || alone || room() >= headroom {
 				return err
 			}
 			return fault.New(fault.PayloadTooLarge, "The batch of store commands exceeds the size limit for a single write.")

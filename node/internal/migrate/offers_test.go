@@ -47,12 +47,12 @@ func TestSharedNamespaces(t *testing.T) {
 }
 
 // The version is raised although the namespaces of all offers don't fit into one command. An offer
-// that is left over keeps its consent.
+// that is left over keeps its consent. Later migrations must not take the room for the version either.
 //
 // Requirements: N5.
 func TestSharedNamespaces_NoRoom(t *testing.T) {
 	t.Parallel()
-	const searches, offers = 100, 45
+	const searches, offers, tenants = 100, 45, 2000
 	s := newOldStore(t, 14)
 
 	var namespaces []string
@@ -63,6 +63,13 @@ func TestSharedNamespaces_NoRoom(t *testing.T) {
 	for i := range offers {
 		s.writeOffer(fmt.Sprint("tnt_", i), "agt_library", shares)
 	}
+
+	billingIDs := records{}
+	for i := range tenants {
+		billingIDs[fmt.Sprint("tenants/tnt_", i)] = "{}"
+		billingIDs[fmt.Sprintf("tenant/tnt_%d/billed/call_1", i)] = "{}"
+	}
+	do(s, s.set, billingIDs)
 
 	s.raiseToFloor()
 
