@@ -90,6 +90,12 @@ type world struct {
 
 func newWorld(t *testing.T, s *stub) *world {
 	t.Helper()
+	return newWorldAt(t, s, "g:8421")
+}
+
+// newWorldAt returns a world in which the peering names globex's listener by address.
+func newWorldAt(t *testing.T, s *stub, address string) *world {
+	t.Helper()
 	reg := storage.NewRegistry()
 	members := registry.Define(reg)
 	w := &world{t: t, peering: registry.DefinePeerings(reg), cmds: registry.DefineReports(reg), stub: s, links: s, resumed: func() time.Time { return time.Time{} }}
@@ -102,7 +108,7 @@ func newWorld(t *testing.T, s *stub) *world {
 	}
 	_, _, err := w.peering.Accept.Do(t.Context(), w.store, "", registry.PeeringAccept{
 		ID: "cmd_1", PeeringID: "prg_1", Bundle: globex.CA.CertificatePEM(),
-		Inviter: trust.Party{Organization: "globex", TrustDomain: "globex.test", ClusterID: "clu_g", CA: globex.Fingerprint(), Addresses: []string{"g:8421"}},
+		Inviter: trust.Party{Organization: "globex", TrustDomain: "globex.test", ClusterID: "clu_g", CA: globex.Fingerprint(), Addresses: []string{address}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -117,9 +123,12 @@ func newWorld(t *testing.T, s *stub) *world {
 	return w
 }
 
-func (w *world) open() {
+func (w *world) open() { w.openWith(w.store) }
+
+// openWith starts a directory that has its reports in store.
+func (w *world) openWith(store storage.Store) {
 	w.peers = directory.New(directory.Options{
-		Store: w.store, Commands: w.cmds, Peerings: w.peerings, Links: w.links, Resumed: w.resumed,
+		Store: store, Commands: w.cmds, Peerings: w.peerings, Links: w.links, Resumed: w.resumed,
 		Members: func() []registry.Peer { return nil }, Addresses: func() []string { return nil }, Routed: func(string, string) bool { return false },
 		Offer: func() negotiation.Offer {
 			return negotiation.Offer{
