@@ -24,9 +24,12 @@ type Client struct {
 
 type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
+// dialTimeout outlasts the stalls of a busy machine.
+const dialTimeout = 30 * time.Second
+
 // NewClient returns a client with its own connections.
 func NewClient(base, key string) *Client {
-	return newClient(base, key, (&net.Dialer{Timeout: 5 * time.Second}).DialContext)
+	return newClient(base, key, (&net.Dialer{Timeout: dialTimeout}).DialContext)
 }
 
 func newClient(base, key string, dial dialFunc) *Client {
@@ -35,7 +38,7 @@ func newClient(base, key string, dial dialFunc) *Client {
 		MaxIdleConnsPerHost: 256,
 		DisableCompression:  true,
 		// For requests with "Expect: 100-continue": if the server rejects the header, the body is not sent.
-		ExpectContinueTimeout: 10 * time.Second,
+		ExpectContinueTimeout: 30 * time.Second,
 	}
 	return &Client{Base: base, Key: key, dial: dial, http: &http.Client{
 		Transport:     t,

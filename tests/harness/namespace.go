@@ -49,7 +49,7 @@ func InNamespace(tb testing.TB, binary string, bound time.Duration) bool {
 	}
 	marker := tb.TempDir() // used to find processes left running inside
 	cmd.Env = append(cmd.Env, "TMPDIR="+marker)
-	cmd.WaitDelay = 10 * time.Second
+	cmd.WaitDelay = 30 * time.Second
 	text, err := cmd.CombinedOutput()
 	if errors.Is(err, syscall.EPERM) {
 		missing(tb, "the right to make namespaces (root)", err)

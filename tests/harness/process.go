@@ -125,7 +125,7 @@ func Command(tb testing.TB, bound time.Duration, dir string, env []string, argv 
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	var stdout, stderr bytes.Buffer
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, append(os.Environ(), env...), &stdout, &stderr
-	cmd.WaitDelay = 5 * time.Second
+	cmd.WaitDelay = 30 * time.Second
 	err := cmd.Run()
 	if ctx.Err() != nil {
 		tb.Fatalf("%s: no end within %v\n%s\n%s", strings.Join(argv, " "), bound, tail(stdout.String(), 4000), tail(stderr.String(), 4000))

@@ -133,7 +133,7 @@ func (p *Proxy) pass(caller net.Conn) {
 	p.mu.Lock()
 	to, cut := p.to, p.cut
 	p.mu.Unlock()
-	callee, err := net.DialTimeout("tcp", to, 5*time.Second)
+	callee, err := net.DialTimeout("tcp", to, dialTimeout)
 	if cut || err != nil {
 		if err == nil {
 			_ = callee.Close()

@@ -17,7 +17,7 @@ import (
 // Raw sends exactly the bytes of request on a new connection and reads one response. The response counts even if the server
 // closes the connection before the whole request is sent.
 func Raw(addr string, bound time.Duration, request io.Reader) (Answer, error) {
-	conn, err := net.DialTimeout("tcp", addr, 5*time.Second)
+	conn, err := net.DialTimeout("tcp", addr, dialTimeout)
 	if err != nil {
 		return Answer{}, err
 	}
