@@ -178,29 +178,54 @@ func closed(t *testing.T) string {
 	return "127.0.0.1:" + strconv.Itoa(port)
 }
 
-// A canceled call is stopped. When the worker ends, it finishes the others, and says of those that take too long that their outcome is unknown.
+// When the worker ends, it finishes the calls that it has begun.
+func TestServe_finishes(t *testing.T) {
+	t.Parallel()
+	f := new(fakeNode)
+	node := start(t, f)
+	f.queue("tcall_quick")
+
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+
+	call := func(ctx context.Context, _ client.FetchedCall) (json.RawMessage, error) {
+		stop()
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(100 * time.Millisecond):
+			return json.RawMessage(`1`), nil
+		}
+	}
+	err := worker.Serve(ctx, worker.Options{Nodes: []*client.Client{node}, Queue: "office", Grace: time.Minute, Call: call})
+	if err != nil {
+		t.Error(err)
+	}
+
+	if r, ok := f.result("tcall_quick"); !ok || string(r.Output) != "1" {
+		t.Errorf("got the result %+v, want the output 1", r)
+	}
+}
+
+// A canceled call is stopped. When the worker ends, it says of the calls that take too long that their outcome is unknown.
 func TestServe_stops(t *testing.T) {
 	t.Parallel()
 	f := new(fakeNode)
 	node := start(t, f)
-	f.queue("tcall_canceled", "tcall_quick", "tcall_slow")
+	f.queue("tcall_canceled", "tcall_slow")
 	ctx, stop := context.WithCancel(t.Context())
-	began, quick := make(chan string, 3), make(chan struct{})
+	began := make(chan string, 2)
 	stopped := make(chan error, 2)
 	ended := make(chan error, 1)
 	go func() {
 		ended <- worker.Serve(ctx, worker.Options{Nodes: []*client.Client{node}, Queue: "office", Grace: 200 * time.Millisecond, Call: func(ctx context.Context, c client.FetchedCall) (json.RawMessage, error) {
 			began <- c.ID
-			if c.ID == "tcall_quick" {
-				<-quick
-				return json.RawMessage(`1`), nil
-			}
 			<-ctx.Done()
 			stopped <- context.Cause(ctx)
 			return nil, ctx.Err()
 		}})
 	}()
-	for range 3 {
+	for range 2 {
 		<-began
 	}
 	f.mu.Lock()
@@ -211,12 +236,8 @@ func TestServe_stops(t *testing.T) {
 		t.Errorf("stopped because of %v", cause)
 	}
 	stop()
-	close(quick)
 	if err := <-ended; err != nil {
 		t.Error(err)
-	}
-	if r, ok := f.result("tcall_quick"); !ok || string(r.Output) != "1" {
-		t.Errorf("the call that could finish: %+v", r)
 	}
 	if r, ok := f.result("tcall_slow"); !ok || r.Error == nil || r.Error.Code != "outcome_unknown" {
 		t.Errorf("the call that took too long: %+v", r)
