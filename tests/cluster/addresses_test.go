@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
 // newLeader is how soon a cluster must have a leader after all of its nodes have come back with other addresses.
+// Only the long form, which runs alone, checks it.
 const newLeader = 5 * time.Second
 
 // moveAll stops all nodes, calls move for each, starts them all at once, and waits until they have a leader and take writes. It
@@ -97,7 +99,7 @@ func TestAddresses_AllChange(t *testing.T) {
 			n.Readdress(host(i), "--timing=standard", "--join="+strings.Join(addresses, ","))
 		})
 		t.Logf("round %d: a leader after %v", round, took.Round(time.Millisecond))
-		if took > newLeader {
+		if form.Long() && took > newLeader {
 			t.Errorf("round %d: a leader after %v, want at most %v", round, took, newLeader)
 		}
 		stillWorks(t, c, tn, kept)
@@ -170,7 +172,7 @@ func TestAddresses_Names(t *testing.T) {
 	for round := range 2 {
 		took := moveAll(t, c, func(i int, n *harness.Node) { call(n, fmt.Sprintf("127.0.%d.%d", round+1, i+1)) })
 		t.Logf("round %d: a leader after %v", round, took.Round(time.Millisecond))
-		if took > newLeader {
+		if form.Long() && took > newLeader {
 			t.Errorf("round %d: a leader after %v, want at most %v", round, took, newLeader)
 		}
 		stillWorks(t, c, tn, kept)

@@ -28,7 +28,7 @@ func TestCluster_EveryNodeServesEveryRun(t *testing.T) {
 		var wg sync.WaitGroup
 		for j, at := range clients {
 			wg.Go(func() {
-				events, err := at.TryJournal(id, 25*time.Second)
+				events, err := at.TryJournal(id, bound)
 				if err == nil {
 					err = harness.CheckJournal(events)
 				}

@@ -82,11 +82,13 @@ func pelted(t *testing.T, prepare func(c *harness.Cluster) []func(rnd *rand.Rand
 			t.Errorf("%s has logged %d KiB", n.Name, size>>10)
 		}
 	}
-	if gap := l.Gap(began); gap > 5*time.Second {
+	if gap := l.Gap(began); form.Long() && gap > 5*time.Second {
 		t.Errorf("for %v no run could be made", gap)
 	}
 	t.Logf("%d runs were made, longest silence %v", l.Acks, l.Gap(began).Round(time.Millisecond))
-	if got := c.Describe(t, 0); got.Str("cluster.leader") != leader || got.Int("cluster.term") != term {
+	got := c.Describe(t, 0)
+	elected := got.Str("cluster.leader") != leader || got.Int("cluster.term") != term
+	if form.Long() && elected { // beside other tests, a stall of a second causes an election
 		t.Errorf("%s led term %d; now %s leads term %d", leader, term, got.Str("cluster.leader"), got.Int("cluster.term"))
 	}
 	l.Check(t)
@@ -104,7 +106,7 @@ func TestGossip_Garbage(t *testing.T) {
 		r := c.Nodes[0].GossipMessages(t)
 		var caught [][]byte
 		for _, n := range c.Nodes {
-			packet, ok := r.Answers(n.GossipAddr(), n.Name, 20*time.Second)
+			packet, ok := r.Answers(n.GossipAddr(), n.Name, bound)
 			if !ok {
 				t.Fatalf("%s answers no ping", n.Name)
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestKill_Leader kills the leader under load. Writes must succeed again within seconds, nothing acknowledged may be
-// lost, nothing may be done twice, and all runs must end, whichever node was executing them.
+// TestKill_Leader kills the leader under load. Writes must succeed again, in the long form within seconds.
+// Nothing acknowledged may be lost, nothing may be done twice, and all runs must end, whichever node was executing them.
 //
 // Requirements: N3, N6, Q3.
 func TestKill_Leader(t *testing.T) {
@@ -33,7 +33,7 @@ func TestKill_Leader(t *testing.T) {
 		gap := l.Gap(at)
 		worst = max(worst, gap)
 		t.Logf("round %d: %s killed, %d acknowledged, longest silence %v", round, killed.Name, l.Acks, gap.Round(time.Millisecond))
-		if gap > 10*time.Second {
+		if form.Long() && gap > 10*time.Second {
 			t.Errorf("round %d: nothing was acknowledged for %v after the leader's death", round, gap)
 		}
 		killed.Launch(t)

@@ -5,14 +5,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
 // TestCluster_FollowerHearsSoon measures how soon a client of an idle follower receives an event, compared with the
 // leader's response to the request that caused it. The two should take about the same time; raft alone would inform the
 // follower some 50 ms later. The test logs the medians, and fails only if the ratio is too large to be explained by a
-// busy machine.
+// busy machine. In CI, TestCluster_Nudge of the store checks the same in virtual time.
 func TestCluster_FollowerHearsSoon(t *testing.T) {
+	form.RequireLong(t)
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3, "--timing=standard")
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	leader, follower := c.Leader(t).Client(tn.Key), c.Follower(t).Client(tn.Key)

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -95,13 +96,13 @@ func knock(n *harness.Node, protocols []string, cert *tls.Certificate, version u
 	if cert != nil {
 		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil }
 	}
-	dialer := &net.Dialer{Timeout: 10 * time.Second}
+	dialer := &net.Dialer{Timeout: bound}
 	conn, err := tls.DialWithDialer(dialer, "tcp", n.ClusterAddr(), conf)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(form.Pick(bound, 10*time.Second)))
 	if _, err := conn.Write(say); err != nil {
 		return nil, err
 	}
@@ -264,7 +265,7 @@ func TestStrangers_Gossip(t *testing.T) {
 		}
 	}
 	for _, n := range c.Nodes {
-		if _, ok := right.Answers(n.GossipAddr(), n.Name, 20*time.Second); !ok {
+		if _, ok := right.Answers(n.GossipAddr(), n.Name, bound); !ok {
 			t.Errorf("%s does not answer a ping with the right label and key, so the checks above prove nothing", n.Name)
 		}
 		if lines := strings.Count(n.Output(), "gossip error"); lines == 0 || lines > 40 {
@@ -292,13 +293,13 @@ func send(t *testing.T, n *harness.Node, packet []byte) {
 // stream sends bytes to a node's gossip port over TCP and returns the response.
 func stream(t *testing.T, n *harness.Node, b []byte) []byte {
 	t.Helper()
-	d := net.Dialer{Timeout: 10 * time.Second}
+	d := net.Dialer{Timeout: bound}
 	conn, err := d.DialContext(context.Background(), "tcp", n.GossipAddr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(form.Pick(bound, 10*time.Second)))
 	_, _ = conn.Write(b)
 	_ = conn.(*net.TCPConn).CloseWrite()
 	got, err := io.ReadAll(io.LimitReader(conn, 1<<20))

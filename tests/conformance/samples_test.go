@@ -66,7 +66,7 @@ func (w *world) run(text string) map[string]string {
 }
 
 func (w *world) live() map[string]string {
-	return map[string]string{"run_id": w.Create(w.t, "/wait 10s", nil)}
+	return map[string]string{"run_id": w.Create(w.t, "/wait 10m", nil)}
 }
 
 // waiting creates a run that waits for an approval, and returns its id and that of the call.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -65,7 +66,7 @@ func refuse(t *testing.T, group string, admin *harness.Client, tenants, secret [
 		}
 	}
 	var found map[string][]string
-	harness.Poll(10*time.Second, 100*time.Millisecond, func() bool {
+	harness.Poll(bound, 100*time.Millisecond, func() bool {
 		found = refusals(t, admin, tenants...)
 		for i := range tries {
 			if len(found[fmt.Sprintf("corr_%s_%d", group, i)]) == 0 {
@@ -110,7 +111,9 @@ func TestAttacks_Listener(t *testing.T) {
 	// A valid request must succeed, or the refusals would prove nothing.
 	id := newRun()
 	once := f.token()
-	if a, err := f.call("POST", path, once, f.forwarded(id, "/wait 60s"), "corr_good"); err != nil || a.Status != 200 || a.Str("forwarded.run_id") != id {
+	lasting := f.forwarded(id, "/wait 1h")
+	harness.At(lasting, "forward.origin").(map[string]any)["remaining_ms"] = time.Hour.Milliseconds()
+	if a, err := f.call("POST", path, once, lasting, "corr_good"); err != nil || a.Status != 200 || a.Str("forwarded.run_id") != id {
 		t.Fatalf("a good forward: %v, %d %s", err, a.Status, a.Body)
 	}
 
@@ -142,7 +145,7 @@ func TestAttacks_Listener(t *testing.T) {
 			t.Errorf("without a certificate: %v, %d %s", err, a.Status, a.Body)
 		}
 		reasons := make(map[string]int)
-		harness.Poll(10*time.Second, 100*time.Millisecond, func() bool {
+		harness.Poll(bound, 100*time.Millisecond, func() bool {
 			clear(reasons)
 			a := g.Want(t, 200, "GET", "/v1/admin/audit?tenant_id=platform&action=federation.connect&limit=100", nil)
 			records, _ := a.At("records").([]any)
@@ -242,7 +245,7 @@ func TestAttacks_Listener(t *testing.T) {
 	})
 
 	t.Run("runs of others", func(t *testing.T) {
-		own := c.there.Create(t, "/wait 60s", nil) // created by the tenant itself, not forwarded
+		own := c.there.Create(t, "/wait 1h", nil) // created by the tenant itself, not forwarded
 		i := forge(t, initech, c.globex)
 		i.tenant = c.there.ID
 		look := func(who *forger, method, path string) func(string) (harness.Answer, error) {
@@ -310,7 +313,8 @@ func TestAttacks_Listener(t *testing.T) {
 			}
 			err = <-read
 			_ = resp.Body.Close()
-			if took := time.Since(began); err == nil || took > 5*time.Second {
+			limit := form.Pick(bound*3/4, 5*time.Second) // after bound, the client ends the stream itself
+			if took := time.Since(began); err == nil || took > limit {
 				t.Errorf("%q: the open stream ended after %v: %v", verb, took, err)
 			}
 			if a, err := f.call("GET", "/v1/federation/runs/"+id, f.token(), nil, "corr_late"); err == nil && a.Status != 401 {

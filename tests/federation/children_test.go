@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
@@ -90,14 +89,16 @@ func TestChildren_Parallel(t *testing.T) {
 	c := callers(t, d)
 	globex := user(t, d.Org(t, "globex"), 0)
 
-	began := time.Now()
-	oneTree(t, c, callThree(t, c, "/wait 3s\n/say done"))
-	if took := time.Since(began); took > 8*time.Second {
-		t.Errorf("three calls of 3 s took %v", took)
+	oneTree(t, c, callThree(t, c, "/say done"))
+
+	// No child ends by itself, so all three reach their models only if they run at once.
+	runID := callThree(t, c, "/wait 1h")
+	a := awaitChildren(t, c, runID)
+	for i := range 3 {
+		s, _ := watch(t, c, a.Str(fmt.Sprintf("run.children.%d.run_id", i)), "model.requested")
+		s.Close()
 	}
 
-	runID := callThree(t, c, "/wait 100s")
-	a := awaitChildren(t, c, runID)
 	remote := a.Str("run.children.2.run_id")
 	await(t, globex, remote, status("running"))
 	c.Want(t, 200, "POST", "/v1/runs/"+runID+":cancel", nil)

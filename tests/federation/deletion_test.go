@@ -15,7 +15,8 @@ func TestTenantDeleted(t *testing.T) {
 	t.Parallel()
 	c := pairUp(t, 1)
 	acme, globex := c.acme.Admin(t, 0), c.globex.Admin(t, 0)
-	stays := c.create(t, 0, "/wait 2s\n/say done")
+	release := c.holdModel(t)
+	stays := c.create(t, 0, "hello")
 	await(t, c.at(0), stays, status("running"))
 
 	other := *c
@@ -34,11 +35,12 @@ func TestTenantDeleted(t *testing.T) {
 	if a := c.at(0).Want(t, 200, "GET", "/v1/runs/"+stays, nil); a.Str("run.status") != "running" {
 		t.Errorf("without its grant the other run has ended: %s", a.Body)
 	}
+	release()
 	c.grant(t, nil)
 	await(t, c.at(0), stays, status("completed"))
 
 	c.awaitRoute(t)
-	canceled := c.create(t, 0, "/wait 10m")
+	canceled := c.create(t, 0, unanswered)
 	await(t, c.at(0), canceled, status("running"))
 	c.proxy.Cut()
 	acme.Want(t, 200, "POST", "/v1/admin/tenants/"+c.here.ID+":disable", map[string]any{})

@@ -130,8 +130,9 @@ func TestFaults_LateResult(t *testing.T) {
 	t.Parallel()
 	c := pairUp(t, 1)
 	c.lead(t, map[string]any{"lost_after_ms": 1500})
-	id := c.create(t, 0, "/wait 3s\n/say too late")
-	unfinished := c.create(t, 0, "/wait 120s\n/say never")
+	release := c.holdModel(t)
+	id := c.create(t, 0, "hello")
+	unfinished := c.create(t, 0, unanswered)
 	for _, one := range []string{id, unfinished} {
 		s, _ := watch(t, c.at(0), one, "model.requested")
 		s.Close()
@@ -144,6 +145,7 @@ func TestFaults_LateResult(t *testing.T) {
 		}
 	}
 	given := tell(t, c.at(0), id)
+	release()
 	heard(t, there, "run.completed")
 	if _, more := <-there; more {
 		t.Error("something came after the end")
@@ -158,7 +160,7 @@ func TestFaults_LateResult(t *testing.T) {
 		a.Str("run.placement.late_result.completed_at") != g.Str("run.completed_at") {
 		t.Errorf("acme shows %s", a.Body)
 	}
-	if g.At("run.placement.superseded") != true || g.Str("run.output.text") != "too late" {
+	if g.At("run.placement.superseded") != true || g.Str("run.output.text") != heldAnswer {
 		t.Errorf("globex shows %s", g.Body)
 	}
 	if diff := same(given, tell(t, c.at(0), id)); diff != "" {

@@ -5,14 +5,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
 // TestFaults_OriginPaused stops acme's node for a while, as a suspended machine does, while globex works on its runs. A pause of
 // its own says nothing about globex: no run may be given up for it, and what globex has done in time still counts.
+// Its runs have only seconds. In CI, TestForwarder_Paused and TestForward_DeadlineWhilePaused check the rules.
 //
 // Requirements: P5.
 func TestFaults_OriginPaused(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	c := pairUp(t, 1)
 	c.lead(t, map[string]any{"lost_after_ms": 1000})

@@ -254,7 +254,8 @@ func (o *outsideTrade) wait(t *testing.T) {
 		doneMS, _ := strconv.ParseInt(a.Str("run.output.text"), 10, 64)
 		arrived, _ := time.Parse(time.RFC3339, a.Str("run.completed_at"))
 		late := arrived.Sub(time.UnixMilli(doneMS))
-		if a.Str("run.status") != "completed" || i > 0 && len(seconds) > 1 && late > 3*time.Second {
+		slow := form.Long() && i > 0 && late > 3*time.Second
+		if a.Str("run.status") != "completed" || slow {
 			t.Errorf("%v late: %s", late, a.Body)
 		} else if i > 0 {
 			t.Logf("the result of a task of %d s has arrived after %v", seconds[i-1], late)

@@ -128,7 +128,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(globex.dir, "cut"), raw[:len(raw)/2], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	harness.Poll(10*time.Second, 20*time.Millisecond, func() bool { return time.Now().After(expires) })
+	harness.Poll(bound, 20*time.Millisecond, func() bool { return time.Now().After(expires) })
 	refusal := "TCP " + acme.host.Addr + ":8421 (TLS 1.3) refused the request: The invitation is not valid; it may have expired or already been used"
 	var refusedHere, refusedThere int
 	refused := func(o *org, code int, says string, args ...string) {
@@ -183,7 +183,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 		t.Helper()
 		var done int
 		var reasons []string
-		if !harness.Poll(15*time.Second, 100*time.Millisecond, func() bool { done, reasons = o.acts(action); return len(reasons) >= want }) || len(reasons) != want || done != 1 {
+		if !harness.Poll(bound, 100*time.Millisecond, func() bool { done, reasons = o.acts(action); return len(reasons) >= want }) || len(reasons) != want || done != 1 {
 			t.Errorf("%s has audited %s %d times, and %d refusals, want 1 and %d: %q", o.name, action, done, len(reasons), want, reasons)
 		}
 	}

@@ -228,7 +228,7 @@ func newer(s *stub) {
 func cancels(h *host, s *stub) {
 	h.t.Helper()
 	runID := h.Want(h.t, 201, "POST", "/v1/agents/"+agentOf(s)+"/runs", harness.Body("hold", nil)).Str("run.run_id")
-	if !harness.Poll(20*time.Second, 50*time.Millisecond, func() bool {
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
 		return h.Want(h.t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.status") == "running"
 	}) {
 		h.t.Fatalf("the run %s does not begin at %s", runID, s.name)

@@ -86,7 +86,7 @@ func newStub(t *testing.T, name string) *stub {
 		"contract": map[string]any{"min": "1.2", "max": "1.2"},
 		"members":  []any{s.addr},
 	}
-	server := &http.Server{Handler: http.HandlerFunc(s.serve), ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: http.HandlerFunc(s.serve), ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: bound}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -186,7 +186,7 @@ func (s *stub) join(invitation string) (_ harness.Answer, domain string) {
 		}
 		return fmt.Errorf("%s does not show the CA of the invitation", in.Addresses[0])
 	}}}
-	client := &http.Client{Transport: transport, Timeout: 10 * time.Second}
+	client := &http.Client{Transport: transport, Timeout: bound}
 	resp, err := client.Post("https://"+in.Addresses[0]+"/v1/federation/peerings:join", "application/json", bytes.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -61,17 +62,21 @@ func (c *couple) alike(t *testing.T, runID, output string) {
 	if diff := same(here, tell(t, c.there.Client, runID)); diff != "" {
 		t.Error(diff)
 	}
-	moved := func(cl *harness.Client) time.Duration {
+	times := func(cl *harness.Client) (time.Time, time.Duration) {
 		a := cl.Want(t, 200, "GET", "/v1/runs/"+runID, nil)
 		created, _ := time.Parse(time.RFC3339, a.Str("run.created_at"))
 		deadline, err := time.Parse(time.RFC3339, a.Str("run.deadline"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return deadline.Sub(created)
+		return created, deadline.Sub(created)
 	}
-	if diff := moved(c.at(0)) - moved(c.there.Client); diff.Abs() > time.Second {
-		t.Errorf("the two deadlines differ by %v", diff)
+	created, allowedHere := times(c.at(0))
+	arrived, allowedThere := times(c.there.Client)
+
+	underWay := arrived.Sub(created) // globex gets only the time that is left
+	if diff := allowedHere - allowedThere; diff < -time.Second || diff > underWay+time.Second {
+		t.Errorf("the two deadlines differ by %v, although the run was under way for %v", diff, underWay)
 	}
 }
 
@@ -143,15 +148,36 @@ func canceledWhileWaiting(t *testing.T, c *couple) {
 }
 
 func helpedThere(t *testing.T, c *couple) {
-	id := c.createWith(t, `/call tool.colleague {"text":"/wait 4s\n/say helped"}`, nil)
-	c.waitsForCall(t, id, "run")
+	c.seesWaiting(t, `/call tool.colleague {"text":"/wait 1h"}`, "run")
+
+	id := c.createWith(t, `/call tool.colleague {"text":"/wait 2s\n/say helped"}`, nil)
 	c.alike(t, id, "helped")
 }
 
+// seesWaiting creates a run whose call outlasts any stall, checks that acme knows what the call needs,
+// and cancels the run.
+func (c *couple) seesWaiting(t *testing.T, text, needs string) {
+	t.Helper()
+	id := c.createWith(t, text, nil)
+	c.waitsForCall(t, id, needs)
+
+	c.at(0).Want(t, 200, "POST", "/v1/runs/"+id+":cancel", nil)
+	await(t, c.at(0), id, status("canceled"))
+}
+
 func movesDeadline(t *testing.T, c *couple) {
-	id := c.createWith(t, `/call tool.wait {"seconds":5}`, map[string]any{"run_options": map[string]any{"timeout_ms": 4000, "max_wait_ms": 60_000}})
-	c.waitsForCall(t, id, "timer")
+	c.seesWaiting(t, `/call tool.wait {"seconds":50}`, "timer")
+
+	timeout := form.Pick(60_000, 4000) // in the long form, the run completes only if its deadline moves
+	id := c.createWith(t, `/call tool.wait {"seconds":5}`, map[string]any{"run_options": map[string]any{"timeout_ms": timeout, "max_wait_ms": 60_000}})
 	c.alike(t, id, "")
+
+	a := c.at(0).Want(t, 200, "GET", "/v1/runs/"+id, nil)
+	created, _ := time.Parse(time.RFC3339, a.Str("run.created_at"))
+	deadline, _ := time.Parse(time.RFC3339, a.Str("run.deadline"))
+	if got := deadline.Sub(created).Milliseconds(); got <= int64(timeout) {
+		t.Errorf("got a deadline after %d ms, want one that has moved beyond %d ms", got, timeout)
+	}
 }
 
 // With calls:approve in the grant, those who created the run approve its calls too.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -183,7 +182,7 @@ func TestTools_ArgumentsStream(t *testing.T) {
 		defer stream.Close()
 		var got string
 		for !strings.Contains(got, "first.txt") {
-			f, err := stream.Next(10 * time.Second)
+			f, err := stream.Next(soon)
 			if got += f.Data; err != nil {
 				t.Fatalf("%s: %v after %s", path, err, got)
 			}

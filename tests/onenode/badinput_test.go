@@ -255,7 +255,7 @@ func raws(t *testing.T, tn *harness.Tenant) {
 		"absolute form":       "GET http://evil.example/v1/wishes HTTP/1.1\r\nHost: x\r\n" + auth + "\r\n",
 		"query with a secret": "GET /v1/wishes?k=%00%0d%0a HTTP/1.1\r\nHost: x\r\n" + auth + "\r\n",
 	} {
-		a, err := harness.Raw(tn.Addr(), 20*time.Second, strings.NewReader(text))
+		a, err := harness.Raw(tn.Addr(), soon, strings.NewReader(text))
 		if err != nil {
 			t.Logf("%s: connection closed: %v", name, err)
 			continue

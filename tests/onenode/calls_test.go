@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -128,7 +129,8 @@ func TestCalls_Timer(t *testing.T) {
 	tn := suite.Tenant(t, nil)
 	calling(t, tn, "tool.wait")
 	const seconds = 2
-	options := map[string]any{"run_options": map[string]any{"timeout_ms": 1500, "max_wait_ms": 60_000}}
+	timeout := form.Pick(time.Minute, 1500*time.Millisecond) // in the long form, less than the wait
+	options := map[string]any{"run_options": map[string]any{"timeout_ms": timeout.Milliseconds(), "max_wait_ms": 60_000}}
 	began := time.Now()
 	id := tn.Create(t, `/call tool.wait {"seconds":2}`, options)
 	if e := outcomeOf(t, tn.Journal(t, id)); e.Str("status") != "ok" || time.Since(began) < seconds*time.Second {
@@ -136,7 +138,8 @@ func TestCalls_Timer(t *testing.T) {
 	}
 	a := tn.Want(t, 200, "GET", "/v1/runs/"+id, nil)
 	created, _ := time.Parse(time.RFC3339, a.Str("run.created_at"))
-	if deadline, _ := time.Parse(time.RFC3339, a.Str("run.deadline")); deadline.Sub(created) < (seconds+1)*time.Second {
+	deadline, _ := time.Parse(time.RFC3339, a.Str("run.deadline"))
+	if moved := deadline.Sub(created) - timeout; moved < form.Pick(time.Millisecond, 1500*time.Millisecond) {
 		t.Errorf("the deadline did not move: %s", a.Body)
 	}
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -170,7 +171,7 @@ func TestAuth_Refusals(t *testing.T) {
 	refused(t, tn.Do(t, "POST", "/v1/admin/tenants", map[string]any{"tenant_create": map[string]any{"tenant_id": "tnt_mine", "name": "n", "plan_tier": "demo"}}), 403, "forbidden")
 
 	begun := time.Now()
-	if !harness.Poll(3*time.Second, 50*time.Millisecond, func() bool {
+	if !harness.Poll(form.Pick(soon, 3*time.Second), 50*time.Millisecond, func() bool {
 		a := tn.Want(t, 200, "GET", "/v1/admin/audit?limit=500", nil)
 		records, _ := a.At("records").([]any)
 		return slices.ContainsFunc(records, func(r any) bool {

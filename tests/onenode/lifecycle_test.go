@@ -39,7 +39,7 @@ func TestStop_UnderLoad(t *testing.T) {
 					return
 				default:
 				}
-				ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+				ctx, cancel := context.WithTimeout(context.Background(), soon)
 				a, err := tn.Try(ctx, "POST", "/v1/agents/"+tn.Agent+"/runs", harness.Body(fmt.Sprintf("/call tool.echo {\"w\":%d,\"i\":%d}", w, i), nil))
 				cancel()
 				if err != nil {
@@ -76,7 +76,7 @@ func TestStop_UnderLoad(t *testing.T) {
 	}
 	close(stop)
 	wg.Wait()
-	if _, err := viewer.Rest(time.Second); err != nil {
+	if _, err := viewer.Rest(soon); err != nil {
 		t.Errorf("the viewer's stream did not end: %v", err)
 	}
 	if strings.Contains(d.Log(), "panic") {
@@ -129,7 +129,7 @@ func TestStop_ReadinessFirst(t *testing.T) {
 	if err := harness.AwaitExit(d.Pid(), 40*time.Second); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := viewer.Rest(time.Second); err != nil || viewer.End() == harness.Whole {
+	if _, err := viewer.Rest(soon); err != nil || viewer.End() == harness.Whole {
 		t.Errorf("a live run's stream ended %s, as if the run had: %v", viewer.End(), err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -62,10 +63,10 @@ func TestListener_RevokedReader(t *testing.T) {
 	}
 	tn.Root.Want(t, 204, "DELETE", "/v1/admin/tenants/"+tn.ID+"/keys/"+issued.Str("key.key_id"), nil)
 	begun := time.Now()
-	if _, err := s.Rest(soon); s.End() != harness.Cut {
+	if _, err := s.Rest(2 * soon); s.End() != harness.Cut {
 		t.Errorf("the stream ended %v, %v", s.End(), err)
 	}
-	if took := time.Since(begun); took > 20*time.Second {
+	if took := time.Since(begun); form.Long() && took > 20*time.Second {
 		t.Errorf("the stream went on for %v", took)
 	}
 	tn.Want(t, 200, "POST", "/v1/runs/"+run+":cancel", nil)

@@ -38,7 +38,7 @@ func TestWorkers_Fetch(t *testing.T) {
 		t.Errorf("a user fetches calls: %d %s", a.Status, a.Body)
 	}
 	id := tn.Create(t, `/call tool.crm {"customer":7}`, nil)
-	got := fetch(t, worker, "tool.crm", "wrk_a", 20*time.Second)
+	got := fetch(t, worker, "tool.crm", "wrk_a", soon)
 	call := got.At("calls.0")
 	if call == nil || harness.At(call, "run_id") != id || fmt.Sprint(harness.At(call, "input.customer")) != "7" {
 		t.Fatalf("fetched %s", got.Body)

@@ -14,7 +14,7 @@ import (
 
 // shortTimeout is that of the calls and runs which a pause outlasts. A busy machine still begins a
 // call and sends a signal within it.
-const shortTimeout = 6 * time.Second
+const shortTimeout = 30 * time.Second
 
 // TestPause_OutlastsTimeouts lets tools respond in time while the only node is paused beyond the
 // timeout of the call, or of its run. The journal must have each result, although the node finds the

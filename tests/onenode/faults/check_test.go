@@ -73,7 +73,8 @@ func slots(tn *harness.Tenant, limit int) error {
 }
 
 // budget checks that no tokens stay reserved, and that the recorded usage matches the journals.
-func budget(tn *harness.Tenant, journals int64) error {
+// settling is how long a reservation may remain.
+func budget(tn *harness.Tenant, journals int64, settling time.Duration) error {
 	var a harness.Answer
 	var err error
 	var errs []error
@@ -88,10 +89,6 @@ func budget(tn *harness.Tenant, journals int64) error {
 	}
 	return errors.Join(errs...)
 }
-
-// settling is how long the reservations of a failed attempt may remain after its run has ended. It is short because they
-// are released together with the end of the run.
-const settling = 2 * time.Second
 
 // slotTokens returns the tokens spent by the runs that slots created and canceled; they are the newest canceled ones.
 func slotTokens(t *testing.T, tn *harness.Tenant) int64 {

@@ -230,7 +230,7 @@ func TestChecks_FindLies(t *testing.T) {
 			n.mu.Unlock()
 			tokens := int64(2 * len(known))
 			err := errors.Join(load.trySettle(nil), load.tryFinish(known))
-			err = errors.Join(err, once(known), budget(tn, tokens), slots(tn, slotLimit))
+			err = errors.Join(err, once(known), budget(tn, tokens, 0), slots(tn, slotLimit))
 			switch {
 			case l == honest && err != nil:
 				t.Errorf("an honest node was blamed: %v", err)

@@ -128,7 +128,9 @@ func judge(t *testing.T, trace string, p *harness.Process, l *load) (what string
 	}
 	at := seconds(t, m[1])
 	for _, o := range l.ops {
-		if o.runID != "" && o.at.After(at.Add(250*time.Millisecond)) {
+		// A stalled test reads an earlier response late, so the short form judges only later requests.
+		when := form.Pick(o.sent, o.at)
+		if o.runID != "" && when.After(at.Add(250*time.Millisecond)) {
 			late++
 		}
 	}

@@ -88,7 +88,8 @@ func TestKill_Loop(t *testing.T) {
 	for _, e := range known {
 		tokens += e.tokens
 	}
-	must(t, budget(tn, tokens+slotTokens(t, tn)))
+	settling := form.Pick(30*time.Second, 2*time.Second) // reservations are released with the end of their run
+	must(t, budget(tn, tokens+slotTokens(t, tn), settling))
 	if out := d.CLI(t, "audit", "verify"); out.Code != 0 {
 		t.Errorf("audit verify: exit code %d\n%s\n%s", out.Code, out.Stdout, out.Stderr)
 	}

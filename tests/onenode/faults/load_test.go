@@ -21,7 +21,7 @@ const bound = 60 * time.Second
 type op struct {
 	key, text string
 	runID     string // "" until it is acknowledged
-	at        time.Time
+	sent, at  time.Time
 }
 
 // put is a request to write to memory.
@@ -60,7 +60,7 @@ func (l *load) run(ctx context.Context, t *testing.T, workers int) {
 
 // create sends a request to create a run, and reports whether the node still responds.
 func (l *load) create(ctx context.Context, t *testing.T, w, i int) bool {
-	o := &op{key: fmt.Sprintf("%s-%d-%d", l.prefix, w, i), text: l.texts(w, i)}
+	o := &op{key: fmt.Sprintf("%s-%d-%d", l.prefix, w, i), text: l.texts(w, i), sent: time.Now()}
 	l.mu.Lock()
 	l.ops = append(l.ops, o)
 	l.mu.Unlock()

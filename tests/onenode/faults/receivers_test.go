@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/tests/fake/collector"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -49,7 +50,11 @@ func TestReceivers_hang(t *testing.T) {
 		t.Errorf("only %d metrics show that a receiver hangs", hanging())
 	}
 	t.Logf("a run took %v before, and at most %v while all hang", before, worst)
-	if worst > 10*before+250*time.Millisecond { // nothing outside answers in less than ten seconds
+
+	// A run that waited for a receiver would take its timeout. Otherwise, five of nine runs would each have
+	// to be stalled for so long.
+	const receiverTimeout = 10 * time.Second
+	if worst >= form.Pick(receiverTimeout, 10*before+250*time.Millisecond) {
 		t.Errorf("a run took %v before, and %v while all hang", before, worst)
 	}
 }
