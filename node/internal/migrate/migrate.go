@@ -22,12 +22,13 @@ import (
 // Declare adds all migrations to reg. agents must belong to the same registry.
 func Declare(reg *storage.Registry, agents *agent.Commands) {
 	for _, migration := range []registry.Migration{
+		// Reading all usage records takes too long for a command, so a background task does the work.
+		// No backend may be left out, so this comes before the migrations that can fill the command.
+		{Version: 22, Apply: backend.RequestReviews},
 		{Version: 15, Apply: func(tx storage.Tx) error { return recordNamespaces(tx, agents) }},
 		{Version: 19, Apply: includePrivateMemory},
 		// Sealing needs the seal key, which a member may lack, so a background task does the work.
 		{Version: 21, Apply: toolseal.Request},
-		// Reading all usage records takes too long for a command, so a background task does the work.
-		{Version: 22, Apply: backend.RequestReviews},
 		{Version: 22, Apply: model.DropBillingIDs},
 		// From this version on, the secrets in URLs are sealed too.
 		{Version: 22, Apply: toolseal.Request},

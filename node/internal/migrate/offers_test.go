@@ -52,7 +52,7 @@ func TestSharedNamespaces(t *testing.T) {
 // Requirements: N5.
 func TestSharedNamespaces_NoRoom(t *testing.T) {
 	t.Parallel()
-	const searches, offers, tenants = 100, 45, 2000
+	const searches, offers, tenants, backends = 100, 45, 2000, 1000
 	s := newOldStore(t, 14)
 
 	var namespaces []string
@@ -70,6 +70,13 @@ func TestSharedNamespaces_NoRoom(t *testing.T) {
 		billingIDs[fmt.Sprintf("tenant/tnt_%d/billed/call_1", i)] = "{}"
 	}
 	do(s, s.set, billingIDs)
+
+	openBackends := records{}
+	for i := range backends {
+		name := fmt.Sprint("own", i)
+		openBackends["model/connected/backends/"+name] = fmt.Sprintf(`{"name":%q,"tenants":["tnt_0"]}`, name)
+	}
+	do(s, s.set, openBackends)
 
 	s.raiseToFloor()
 
