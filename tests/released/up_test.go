@@ -45,11 +45,39 @@ func TestUp_BelowFloor(t *testing.T) {
 				t.Fatalf("got the exit code %d and %q, want 0 and %q", out.Code, printed(out), notice)
 			}
 
-			checkAtFloor(t, d)
+			checkReplaced(t, d, floor)
 			user.Close()
 			completes(t, user, runID)
 		})
 	}
+}
+
+// TestUp_NotFinalised checks that redeploy doesn't stop all nodes at once if they run the latest release,
+// although their store is still below the floor.
+//
+// Requirements: N5, O3.
+func TestUp_NotFinalised(t *testing.T) {
+	t.Parallel()
+	d := harness.NewDeployment(t, harness.BelowFloorBinary(t))
+	d.Shape = []string{"--orgs", "1", "--nodes", "3"}
+	d.Up(t)
+
+	d.Binary = harness.ReleasedBinary(t, harness.LatestRelease)
+	run(t, d, "redeploy")
+	checkReplaced(t, d, floor-1)
+
+	user := d.Client(d.Key(t, "tnt_demo", "tenant_user"))
+	defer user.Close()
+	runID := start(t, user, "agt_sample_echo_v1")
+
+	d.Binary = suite.Binary(t)
+	if out := d.CLI(t, "redeploy"); out.Code != 0 || strings.Contains(printed(out), "stopping all its nodes") {
+		t.Fatalf("got the exit code %d and %q, want 0 and a restart node by node", out.Code, printed(out))
+	}
+
+	checkReplaced(t, d, floor)
+	user.Close()
+	completes(t, user, runID)
 }
 
 // restartFirstNode restarts one node with today's binary, and checks that status says why it waits.
@@ -74,8 +102,9 @@ func restartFirstNode(t *testing.T, d *harness.Deployment) {
 	command.Wait(t, time.Minute)
 }
 
-// checkAtFloor checks that all nodes of a deployment have been replaced, and serve at the floor.
-func checkAtFloor(t *testing.T, d *harness.Deployment) {
+// checkReplaced checks that all first processes of a deployment have been replaced, and that its nodes
+// serve at a store version.
+func checkReplaced(t *testing.T, d *harness.Deployment, version int64) {
 	t.Helper()
 	for _, n := range d.Org(t, "acme").Nodes {
 		if harness.Alive(n.Pid) {
@@ -84,8 +113,8 @@ func checkAtFloor(t *testing.T, d *harness.Deployment) {
 
 		admin := harness.NewClient(n.APIURL, d.Key(t, "", "platform_admin"))
 		defer admin.Close()
-		if got := admin.Want(t, 200, "GET", "/v1/admin/cluster", nil).Int("cluster.store_version"); got != floor {
-			t.Errorf("%s: got the store version %d, want %d", n.StackID, got, floor)
+		if got := admin.Want(t, 200, "GET", "/v1/admin/cluster", nil).Int("cluster.store_version"); got != version {
+			t.Errorf("%s: got the store version %d, want %d", n.StackID, got, version)
 		}
 	}
 }
