@@ -29,6 +29,14 @@ func RequireLong(tb testing.TB) {
 	}
 }
 
+// RequireLongUnless is RequireLong for the cases of a table that the short form can do without.
+func RequireLongUnless(tb testing.TB, inShortForm bool) {
+	tb.Helper()
+	if !inShortForm {
+		RequireLong(tb)
+	}
+}
+
 // RequireMutants skips a test that builds bugs into the product, except in `make faults PART=mutants`.
 // That part finds its tests by this call, which must be in the test's own function.
 func RequireMutants(tb testing.TB) {

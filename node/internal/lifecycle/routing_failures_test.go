@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // A route completes runs although its primary accepts and fails them.
@@ -30,6 +31,7 @@ func TestRouting_FaultyPrimary(t *testing.T) {
 	} {
 		for action, want := range map[string]int{"avoid": c.avoid, "replace": c.replace} {
 			t.Run(fmt.Sprint(c.fault, ", ", action), func(t *testing.T) {
+				form.RequireLongUnless(t, action == "replace" || c.fault == returns500)
 				inRoutingMarket(t, plan{seed: 1}, func(m *routingMarket) {
 					globex, _ := m.trade(onFailure(action), 1, 0)
 					globex.model.set(c.fault)
@@ -76,6 +78,7 @@ func TestRouting_BrokenAgent(t *testing.T) {
 	} {
 		for action, want := range map[string]int{"avoid": 92, "replace": 100} {
 			t.Run(name+", "+action, func(t *testing.T) {
+				form.RequireLongUnless(t, action == "replace")
 				inRoutingMarket(t, plan{}, func(m *routingMarket) {
 					globex, _ := m.trade(onFailure(action), 1, 0)
 					damage(m, globex)

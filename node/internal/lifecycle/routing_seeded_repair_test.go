@@ -65,6 +65,7 @@ func TestRouting_SeededRepairs(t *testing.T) {
 		for _, action := range []string{"avoid", "replace"} {
 			for _, load := range []traffic{{"high", 50, time.Second / 3}, {"low", 12, 20 * time.Second}} {
 				t.Run(fmt.Sprintf("%s,%s,seed=%d", action, load.name, first+i), func(t *testing.T) {
+					form.RequireLongUnless(t, slices.Contains([]string{"avoid,low", "replace,high"}, action+","+load.name))
 					inRoutingMarket(t, plan{seed: first + i}, func(m *routingMarket) {
 						s := &seededRepairs{routingMarket: m, random: rand.New(rand.NewPCG(first+i, 0)), action: action, traffic: load}
 						s.play()

@@ -41,6 +41,7 @@ func TestRouting_Seeded(t *testing.T) {
 	for i := range uint64(form.Pick(1, 10)) {
 		for _, action := range []string{"avoid", "replace"} {
 			t.Run(fmt.Sprintf("%s,seed=%d", action, first+i), func(t *testing.T) {
+				form.RequireLongUnless(t, action == "replace")
 				p := plan{seed: first + i, names: []string{"acme", "globex", "initech", "hooli", "umbrella"}}
 				inRoutingMarket(t, p, func(m *routingMarket) {
 					s := newSeededRouting(m, action)

@@ -96,13 +96,15 @@ func TestRouting_SeededUser(t *testing.T) {
 			agent, action string
 			define        func(*routingMarket, *party)
 			mishaps       []mishap
+			inShortForm   bool
 		}{
-			{"model", "avoid", (*routingMarket).defineWithTool, mishapsOfModels()},
-			{"model", "replace", (*routingMarket).defineWithTool, mishapsOfModels()},
-			{"a2a", "avoid", (*routingMarket).defineOutside, mishapsOfOutsideAgents()},
-			{"a2a", "replace", (*routingMarket).defineOutside, mishapsOfOutsideAgents()},
+			{"model", "avoid", (*routingMarket).defineWithTool, mishapsOfModels(), false},
+			{"model", "replace", (*routingMarket).defineWithTool, mishapsOfModels(), true},
+			{"a2a", "avoid", (*routingMarket).defineOutside, mishapsOfOutsideAgents(), true},
+			{"a2a", "replace", (*routingMarket).defineOutside, mishapsOfOutsideAgents(), false},
 		} {
 			t.Run(fmt.Sprintf("%s,%s,seed=%d", c.agent, c.action, first+i), func(t *testing.T) {
+				form.RequireLongUnless(t, c.inShortForm)
 				p := plan{seed: first + i, names: []string{"acme", "hooli", "globex", "initech", "umbrella"}}
 				inRoutingMarket(t, p, func(m *routingMarket) { newUnluckyUser(m, c.action, c.define).play(c.mishaps) })
 			})
