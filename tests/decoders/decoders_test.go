@@ -3,6 +3,7 @@
 package decoders_test
 
 import (
+	"hash/crc32"
 	"runtime"
 	"strconv"
 	"strings"
@@ -33,23 +34,46 @@ const fixedAllowance = 1 << 20
 // hole marks the place in a template that fill replaces with a value.
 const hole = "HOLE"
 
-// fill returns the JSON template with its hole replaced by each of the costly values, which have
-// about size bytes: lists of empty objects, empty lists, short strings and zeros, an object with
-// short names, deep nesting, and a list of each of the further items.
+// A shape is a kind of costly JSON value.
+type shape struct {
+	name string
+	// build returns a value of about size bytes.
+	build func(size int) string
+}
+
+// shapes returns the costly values for a template. The short form has two for each: empty objects, which
+// cost the most in a list of structs, and one that the template's text chooses among the others.
+func shapes(template string) []shape {
+	listOf := func(item string) func(int) string {
+		return func(size int) string { return list(item, size) }
+	}
+	all := []shape{
+		{"empty objects", listOf(`{}`)},
+		{"empty lists", listOf(`[]`)},
+		{"short strings", listOf(`"a"`)},
+		{"zeros", listOf(`0`)},
+		{"short names", func(size int) string { return object(`{}`, size) }},
+		{"nested lists", listOf(nested(`[`, `]`, 50))},
+		{"nested objects", listOf(nested(`{"a":`, `}`, 50))},
+		{"deep nesting", func(size int) string { return nested(`[`, `]`, size/2) }},
+	}
+
+	others := all[1:]
+	chosen := crc32.ChecksumIEEE([]byte(template)) % uint32(len(others))
+	return form.Pick([]shape{all[0], others[chosen]}, all)
+}
+
+// fill returns the JSON template with its hole replaced by each of its shapes, and by a list of each
+// of the further items. The values have about size bytes.
 func fill(template string, size int, items ...string) []input {
 	var inputs []input
 	add := func(name, value string) {
 		inputs = append(inputs, input{name, []byte(strings.Replace(template, hole, value, 1))})
 	}
 
-	add("empty objects", list(`{}`, size))
-	add("empty lists", list(`[]`, size))
-	add("short strings", list(`"a"`, size))
-	add("zeros", list(`0`, size))
-	add("short names", object(`{}`, size))
-	add("nested lists", list(nested(`[`, `]`, 50), size))
-	add("nested objects", list(nested(`{"a":`, `}`, 50), size))
-	add("deep nesting", nested(`[`, `]`, size/2))
+	for _, s := range shapes(template) {
+		add(s.name, s.build(size))
+	}
 	for _, item := range items {
 		add(item, list(item, size))
 	}
@@ -90,7 +114,7 @@ func TestDecoders(t *testing.T) {
 	form.RequireReliablePools(t)
 	subjects := map[string]func(*testing.T) []row{
 		"requests": requestRows, "peers": peerRows, "answers": answerRows, "uploads": uploadRows,
-		"triggers": triggerRows,
+		"largest uploads": largestUploadRows, "triggers": triggerRows,
 	}
 	for name, rows := range subjects {
 		t.Run(name, func(t *testing.T) { // its nodes stop before the next subject is measured

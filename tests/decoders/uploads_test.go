@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent/document/cellformat"
 	"github.com/nexixai/agentos/agent/tool/rest/openapi"
 	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // A reader builds a tree, which costs some hundred bytes for each element, but refuses a document
@@ -109,7 +110,7 @@ func uploadRows(t *testing.T) []row {
 	const mail = "From: a@example.com\nTo: b@example.com\nSubject: a\nMIME-Version: 1.0\n"
 	decodeText := func(_ *testing.T, data []byte) { _, _ = textfile.DecodeAs(data, "windows-1252") }
 
-	return slices.Concat(officeRows(t), largestUploadRows(t), []row{
+	return slices.Concat(officeRows(t), []row{
 		{name: "text file", perByte: 10, decode: decodeText, inputs: texts("«a »", "«\xe9a »", "\xff\xfe«a\x00»")},
 		{name: "document text", perByte: 20, decode: splitting("a.txt"), inputs: texts("«a »", "«\n»", "«a\n\n»", "«data:a,»")},
 		{name: "document csv", perByte: 200, decode: splitting("a.csv"), inputs: texts(
@@ -148,6 +149,7 @@ func uploadRows(t *testing.T) []row {
 }
 
 func largestUploadRows(t *testing.T) []row {
+	form.RequireLong(t)
 	largest := func(patterns ...string) []input { return textsOf(largestUpload, patterns...) }
 	nestedLists := strings.Repeat("-\x00 \x00", 100) + "\n\x00" // in UTF-16
 
