@@ -37,6 +37,9 @@ type Reader struct {
 	started bool
 	err     error
 	retry   time.Duration
+	// searched is how many bytes of the current line have no line end. Without it, a line that arrives
+	// in small pieces would take quadratic time.
+	searched int
 }
 
 // fieldName is the length of the longest field name, which may precede a line's value without counting towards the limit.
@@ -139,13 +142,18 @@ func (r *Reader) split(data []byte, atEOF bool) (advance int, line []byte, err e
 		}
 	}
 	rest := data[advance:]
-	if i := bytes.IndexAny(rest, "\r\n"); i >= 0 {
-		r.skipLF = rest[i] == '\r'
-		return advance + i + 1, rest[:i], nil
+	if i := bytes.IndexAny(rest[r.searched:], "\r\n"); i >= 0 {
+		end := r.searched + i
+		r.searched = 0
+		r.skipLF = rest[end] == '\r'
+		return advance + end + 1, rest[:end], nil
 	}
 	if atEOF && len(rest) > 0 {
+		r.searched = 0
 		return len(data), rest, nil
 	}
+
+	r.searched = len(rest)
 	return advance, nil, nil
 }
 

@@ -69,6 +69,17 @@ func TestReader_Next(t *testing.T) {
 	}
 }
 
+// A long line that arrives byte by byte is searched once. Searching it anew for each byte would take hours.
+func TestReader_trickledLine(t *testing.T) {
+	const size = 4 << 20
+	data := strings.Repeat("x", size)
+
+	got, _, err := frames(iotest.OneByteReader(strings.NewReader("data: "+data+"\r\n\r\n")), size)
+	if len(got) != 1 || string(got[0].Data) != data {
+		t.Errorf("got %d frames and the error %v, want one frame with the whole line", len(got), err)
+	}
+}
+
 func TestReader_Retry(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"retry: 1500\n\n": 1500 * time.Millisecond, "retry: soon\n\n": 0, "retry: -1\n\n": 0, "retry: 99999999999999999999\n\n": 0, "": 0,

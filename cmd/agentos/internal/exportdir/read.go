@@ -90,7 +90,7 @@ func (d Dir) Each(ctx context.Context, member string, visit func(Record) error) 
 func scan(ctx context.Context, text io.Reader, r Record, visit func(Record) error) error {
 	lines := bufio.NewScanner(text)
 	lines.Buffer(make([]byte, 64<<10), MaxLine)
-	lines.Split(splitLines)
+	lines.Split(new(lineSplitter).split)
 
 	for lines.Scan() {
 		r.Line++
@@ -117,17 +117,33 @@ func scan(ctx context.Context, text io.Reader, r Record, visit func(Record) erro
 	return lines.Err()
 }
 
-// splitLines is bufio.ScanLines for the line ends of all three systems.
-func splitLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	end := bytes.IndexAny(data, "\r\n")
-	mayContinue := end < 0 || string(data[end:]) == "\r"
+// lineSplitter is bufio.ScanLines for the line ends of all three systems.
+type lineSplitter struct {
+	// searched is how many bytes of the current line have no line end. The text arrives in pieces of a few
+	// KiB, so searching each line from its start again would take quadratic time.
+	searched int
+}
 
-	switch {
-	case len(data) == 0, mayContinue && !atEOF:
+func (s *lineSplitter) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	end := len(data)
+	if i := bytes.IndexAny(data[s.searched:], "\r\n"); i >= 0 {
+		end = s.searched + i
+	}
+
+	rest := data[end:]
+	mayContinue := len(rest) == 0 || string(rest) == "\r"
+	if mayContinue && !atEOF {
+		s.searched = end
 		return 0, nil, nil
-	case end < 0:
-		return len(data), data, nil
-	case bytes.HasPrefix(data[end:], []byte("\r\n")):
+	}
+
+	s.searched = 0
+	switch {
+	case len(data) == 0:
+		return 0, nil, nil
+	case len(rest) == 0:
+		return end, data, nil
+	case bytes.HasPrefix(rest, []byte("\r\n")):
 		return end + 2, data[:end], nil
 	}
 	return end + 1, data[:end], nil
