@@ -78,6 +78,15 @@ func (h *history) note(o porcupine.Operation) {
 	h.ops = append(h.ops, o)
 }
 
+func (h *history) length() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.ops)
+}
+
+// leastOperations is the length of the shortest history that a round accepts.
+const leastOperations = 300
+
 // do executes and records an operation. The agent's id selects both the agent of the runs and the memory namespace. It
 // returns false if the outcome is unknown.
 func (h *history) do(ctx context.Context, id int, c *harness.Client, agent, query string, t touch) (known bool) {
@@ -198,14 +207,16 @@ func TestLinear_Registers(t *testing.T) {
 		clustertest.Pause(time.Second)
 		fault.do(c.Leader(t))
 		clustertest.Pause(1500 * time.Millisecond)
+		isLongEnough := harness.Poll(bound, 50*time.Millisecond, func() bool { return h.length() >= leastOperations })
 		cancel()
 		wg.Wait()
 		rate := float64(len(h.ops)) / time.Since(h.began).Seconds()
 		if result := h.check(t); result != porcupine.Ok {
 			t.Fatalf("round %d, leader %s: the history of %d operations is %s", round, fault.name, len(h.ops), result)
 		}
-		if rate < 50 {
-			t.Errorf("round %d: only %.0f operations/s: such a history shows little", round, rate)
+		tooSlow := form.Long() && rate < 50
+		if !isLongEnough || tooSlow {
+			t.Errorf("round %d: only %d operations at %.0f/s: such a history shows little", round, len(h.ops), rate)
 		}
 		t.Logf("round %d, leader %s: %d operations at %.0f/s, %d of unknown outcome: linearizable", round, fault.name, len(h.ops), rate, h.lost)
 		c.AwaitVoters(t, 3)
