@@ -21,7 +21,7 @@ func TestKill_Leader(t *testing.T) {
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	var worst time.Duration
-	for round := range form.Pick(3, 20) {
+	for round := range form.Pick(1, 20) {
 		l := clustertest.NewLoad(c, tn, fmt.Sprintf("leader%d", round), clustertest.Mixed)
 		var killed *harness.Node
 		var at time.Time

@@ -257,13 +257,21 @@ func wantSameTurn(t *testing.T, where string, got, want playedTurn) {
 // wantParity plays a conversation on every path, and returns the local turns.
 func (w *parityWorld) wantParity(t *testing.T, agentID string, turns []scriptedTurn, viaChat bool) (local []playedTurn) {
 	t.Helper()
+	return w.wantParityOn(t, w.forwardedPaths(), agentID, turns, viaChat)
+}
+
+// wantParityOn is wantParity for some of the forwarded paths.
+func (w *parityWorld) wantParityOn(
+	t *testing.T, paths []*parityPath, agentID string, turns []scriptedTurn, viaChat bool,
+) (local []playedTurn) {
+	t.Helper()
 	home := w.converse(w.local, agentID)
 	home.viaChat = viaChat
 	for _, turn := range turns {
 		local = append(local, home.play(t, turn))
 	}
 
-	for _, path := range w.forwardedPaths() {
+	for _, path := range paths {
 		t.Run(path.name, func(t *testing.T) {
 			away := w.converse(path, agentID)
 			away.viaChat = viaChat

@@ -17,6 +17,11 @@ func TestParity(t *testing.T) {
 	t.Parallel()
 	w := newParityWorld(t, 1)
 
+	// The short form plays each of the long conversations on one forwarded path.
+	shortPaths := map[string][]*parityPath{
+		"whole": w.forwardedPaths(), "chat": w.forwardedPaths(), "trimmed": {w.offered}, "summarised": {w.brokered},
+	}
+
 	for _, c := range []struct {
 		name, members string
 		turns         int
@@ -25,7 +30,7 @@ func TestParity(t *testing.T) {
 		text    string
 		remains bool
 	}{
-		{"whole", `"model_ref":"` + largeModel + `"`, form.Pick(12, 30), false, "What about order 0?", true},
+		{"whole", `"model_ref":"` + largeModel + `"`, form.Pick(9, 30), false, "What about order 0?", true},
 		{"chat", `"model_ref":"` + largeModel + `"`, form.Pick(4, 30), true, "What about order 0?", true},
 		{"trimmed", `"model_ref":"` + smallModel + `"`, 30, false, "What about order 0?", false},
 		{"summarised", `"model_ref":"` + smallModel + `","summarize_context":true`, form.Pick(12, 30), false, "A summary of", true},
@@ -34,7 +39,8 @@ func TestParity(t *testing.T) {
 			w.publishDesk(t, "agt_"+c.name, c.members)
 			turns := generateTurns(seed.Rand(t), c.turns, c.viaChat)
 
-			local := w.wantParity(t, "agt_"+c.name, turns, c.viaChat)
+			paths := form.Pick(shortPaths[c.name], w.forwardedPaths())
+			local := w.wantParityOn(t, paths, "agt_"+c.name, turns, c.viaChat)
 			for i, played := range local {
 				if outcome := played.user[len(played.user)-1]; strings.Contains(outcome, "The script has ended") {
 					t.Errorf("turn %d: got %s, want the script's answer", i+1, outcome)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/tests/fake/vendors"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/seed"
 )
@@ -22,13 +23,21 @@ func TestStreams(t *testing.T) {
 	random := seed.Rand(t)
 	m := newStreamMarket(t, suite.Binary(t), suite.Binary(t))
 
-	for _, agentID := range []string{localWriter, reversibleWriter, withheldWriter, fullWriter, restoredWriter} {
-		for _, api := range harness.AnswerAPIs() {
+	apis := harness.AnswerAPIs()
+	for i, agentID := range []string{localWriter, reversibleWriter, withheldWriter, fullWriter, restoredWriter} {
+		for _, api := range apis {
 			name := agentID + "/" + string(api)
-			for _, tokens := range []int{10, 160 + random.IntN(1000), 5000} {
-				t.Run(fmt.Sprint(name, "/", tokens), func(t *testing.T) { m.wantExact(t, api, agentID, tokens) })
-			}
-			t.Run(name+"/three readers", func(t *testing.T) { m.threeReaders(t, api, agentID) })
+			tokens := 160 + random.IntN(1000)
+			t.Run(fmt.Sprint(name, "/", tokens), func(t *testing.T) { m.wantExact(t, api, agentID, tokens) })
+
+			// The short form has these cases with one API for each agent.
+			t.Run(name+"/further cases", func(t *testing.T) {
+				form.RequireLongUnless(t, api == apis[i%len(apis)])
+				for _, tokens := range []int{10, 5000} {
+					t.Run(fmt.Sprint(tokens), func(t *testing.T) { m.wantExact(t, api, agentID, tokens) })
+				}
+				t.Run("three readers", func(t *testing.T) { m.threeReaders(t, api, agentID) })
+			})
 		}
 		t.Run(agentID+"/watch", func(t *testing.T) { m.watched(t, agentID) })
 	}
@@ -37,7 +46,7 @@ func TestStreams(t *testing.T) {
 	t.Run("output limit", m.outputLimit)
 	t.Run("echo", m.echoed)
 	t.Run("frozen buyer", m.frozenBuyer)
-	for i, api := range harness.AnswerAPIs() {
+	for i, api := range apis {
 		agentID := []string{restoredWriter, withheldWriter, fullWriter}[i%3]
 		t.Run("cut link/"+string(api), func(t *testing.T) { m.cutLink(t, api, agentID, 3000) })
 	}
