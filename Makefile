@@ -55,7 +55,7 @@ LONG_MINUTES = 90
 FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
 SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 
-.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check govulncheck fmt generate models release-contract bench coding-programs faults soak clean
+.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all race-packages test-race test-clients test-slow repeat stress check lint govulncheck fmt generate models release-contract bench coding-programs faults soak clean
 
 build:
 	$(NO_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
@@ -152,13 +152,18 @@ WHOLE_NODES = -run '^(TestCluster_Isolate|TestFederation_Forward)$$' ./node/node
 # The race detector needs a C compiler, and compiles everything again. It slows clusters so much that few can run at once.
 race-tests = $(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(1))
 
+# Fills the build cache for `test-race`, and runs nothing.
+race-packages:
+	@$(LESS_GC) CGO_ENABLED=1 $(GO) list $(TAGS) -race -export -test -deps $(CONCURRENT) ./node/nodetest >/dev/null
+
 test-race: build
 	$(call race-tests,$(or $(PACKAGES),$(CONCURRENT)))
 	$(if $(PACKAGES),,$(call race-tests,$(WHOLE_NODES)))
 
 # Builds the previous release, or in the long form all, ahead of the suites, so that no cluster competes with the compiler.
+# RELEASES is a pattern that selects some of them.
 released-binaries: build
-	$(call run-tests,$(GOTEST) -count=1 -timeout 20m -run '^TestReleased_Binaries$$' ./tests/released)
+	$(call run-tests,$(GOTEST) -count=1 -timeout $(LONG_MINUTES)m -run '^TestReleased_Binaries$$/$(or $(RELEASES),.)' ./tests/released)
 
 # $(call test-suites,PACKAGES) runs two suites at a time, because more would starve those that watch the clock. In each, it
 # runs one test more than there are processors, because tests often wait. The suites inherit LESS_GC, which is a node's
@@ -195,11 +200,13 @@ stress: repeat bin/stress
 	$(ONE_ENV) $(GO) test -vet=off $(TAGS) $(ONE_FLAGS) -v \
 	-exec "'$$PWD/bin/stress' -p $(COPIES) -count $(COUNT) -timeout $$(($(LONG_MINUTES) + 1))m" $(ONE_PKG))
 
-check:
+check: lint
+	$(GO) test -count=1 ./internal/imports
+
+lint:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(LESS_GC) $(GO) vet $(TAGS) ./...
 	$(LESS_GC) $(GO) run $(STATICCHECK) $(TAGS) ./...
-	$(GO) test -count=1 ./internal/imports
 	$(GO) mod tidy -diff
 	$(GO) mod verify
 
@@ -248,17 +255,20 @@ LARGEST    = ./node/internal/lifecycle ./storage/replica
 OWN_RULES = packages mutants fuzz race macos
 PARTS     = $(filter-out $(OWN_RULES),$(TEST_FOLDERS:./tests/%=%)) $(LARGEST:./%=%) $(OWN_RULES)
 
-# PART=cluster/history,fuzz selects some parts, and FROM=federation omits those before one.
+# What plain `faults` runs, in at most 45 minutes. The parts `lifecycle` and `kills` select tests that other parts have too.
+CORE = lifecycle storage/replica kills cluster/upgrade
+
+# PART=cluster/history,fuzz selects other parts, and PART=all every one. FROM=federation omits those before one.
 empty   :=
 space   := $(empty) $(empty)
 comma   := ,
-CHOSEN   = $(or $(subst $(comma), ,$(PART)),$(PARTS))
-UNKNOWN  = $(filter-out $(PARTS) $(RANDOMIZED:./%=%),$(CHOSEN))
+CHOSEN   = $(or $(patsubst all,$(PARTS),$(subst $(comma), ,$(PART))),$(CORE))
+UNKNOWN  = $(filter-out $(PARTS) $(CORE) $(RANDOMIZED:./%=%),$(CHOSEN))
 CONTINUE = $(strip make faults $(if $(PART),PART=$(PART)) $(if $(SEED),SEED=$(SEED)) MINUTES=$(MINUTES))
 
 # With MINUTES=40, no further part starts after that time.
 faults:
-	$(if $(UNKNOWN),$(error There is no part $(UNKNOWN); there are $(PARTS)))
+	$(if $(UNKNOWN),$(error There is no part $(UNKNOWN); there are all lifecycle kills $(PARTS)))
 	$(if $(filter-out $(CHOSEN),$(FROM)),$(error FROM must be one of $(CHOSEN)))
 	@case "$(MINUTES)" in *[!0-9]*) echo "MINUTES must be a whole number."; exit 2;; esac
 	@$(FRESH_SEED); start=$$(date +%s); failed=; late=; \
@@ -286,6 +296,15 @@ USES_RELEASES = $(filter $(SLOW),$(call folders-with,harness\.ReleasedBinary,tes
 faults/%: build
 	@$(if $(filter $(PART_FOLDER),$(USES_RELEASES)),AGENTOS_FAULTS=full $(MAKE) --no-print-directory released-binaries)
 	@$(call long-form,$(PART_FOLDER))
+
+faults/cluster/upgrade: export RELEASES = (latest|floor)
+
+faults/lifecycle:
+	@$(call long-form,-run '^TestLifecycle(_Lagging)?$$' ./node/internal/lifecycle)
+
+# Killed and frozen nodes, and linearizability under partitions.
+faults/kills: build
+	@$(call long-form,-p 1 -run '^Test(Kill|Linear)_' ./tests/cluster ./tests/onenode/faults)
 
 # Codex, opencode and Claude Code. The lock file lacks their packages for some other platforms, which `npm ci` refuses.
 coding-programs:

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -55,6 +56,7 @@ func TestTargets_longForms(t *testing.T) {
 	t.Run("folders", everyFolderRuns)
 	t.Run("mutants", everyMutantRuns)
 	t.Run("in instalments", everyPartIsReached)
+	t.Run("core and all", partsAreChosen)
 }
 
 func everyFolderRuns(t *testing.T) {
@@ -127,6 +129,27 @@ func everyPartIsReached(t *testing.T) {
 
 	if want := []string{"cluster/history", "fuzz", "agent/document"}; !slices.Equal(ran, want) {
 		t.Errorf("got the parts %q, want %q", ran, want)
+	}
+}
+
+// Plain `make faults` runs only the core, and PART=all omits no part.
+func partsAreChosen(t *testing.T) {
+	for selection, want := range map[string][]string{
+		"PART=":    {"lifecycle", "storage/replica", "kills", "cluster/upgrade"},
+		"PART=all": expand(t, "$(PARTS)"),
+	} {
+		out := harness.Command(t, time.Minute, root, []string{"MAKEFLAGS=", "FROM=", "MINUTES="},
+			"make", "faults", selection, "MAKE=echo") // prints each part instead of running it
+
+		var got []string
+		for word := range strings.FieldsSeq(out.Stdout) {
+			if part, isPart := strings.CutPrefix(word, "faults/"); isPart {
+				got = append(got, part)
+			}
+		}
+		if out.Code != 0 || !slices.Equal(got, want) {
+			t.Errorf("%s: got the parts %q and the exit code %d, want %q\n%s", selection, got, out.Code, want, out.Stderr)
+		}
 	}
 }
 

@@ -41,7 +41,11 @@ func TestReleased(t *testing.T) {
 func TestReleased_Binaries(t *testing.T) {
 	binaries := map[string]func(testing.TB) string{"below the floor": harness.BelowFloorBinary}
 	for _, commit := range harness.Releases() {
-		binaries[commit] = func(tb testing.TB) string { return harness.ReleasedBinary(tb, commit) }
+		name := commit
+		if commit == harness.LatestRelease {
+			name = "latest"
+		}
+		binaries[name] = func(tb testing.TB) string { return harness.ReleasedBinary(tb, commit) }
 	}
 
 	for name, binary := range binaries {

@@ -11,6 +11,6 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-var suite = harness.Suite{Target: "make test-clients"}
+var suite = harness.Suite{Target: "make faults PART=interop/frameworks"}
 
 func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	suite   = harness.Suite{Target: "make test-clients"}
+	suite   = harness.Suite{Target: "make faults PART=interop/trained"}
 	starter harness.Starter
 )
 
