@@ -20,6 +20,8 @@ import (
 type Dropped struct {
 	DroppedEvents int64      `json:"dropped_events,omitempty"`
 	DroppedSince  *time.Time `json:"dropped_since,omitempty"`
+	// DropsEvents is never set. It is a field of /v1, so a put may have it.
+	DropsEvents bool `json:"drops_events,omitempty"`
 }
 
 func heldKey(tenantID, webhookID, eventID string) string {
