@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -26,6 +27,7 @@ func TestUp_BelowFloor(t *testing.T) {
 		"redeploy after a restart": {"redeploy", true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			form.RequireLongUnless(t, name == "redeploy" || name == "up after a restart")
 			d := harness.NewDeployment(t, harness.BelowFloorBinary(t))
 			d.Shape = []string{"--orgs", "1", "--nodes", "3"}
 			d.Up(t)
