@@ -138,9 +138,12 @@ test: build
 	@echo "These tests cover clusters, forwarding, negotiation, tenants, the store and the README's commands."
 	@echo "Left to 'make test-all': agents, models, the HTTP API, the command line, the console and backups."
 
+# These packages take the longest, so they start first and the others run beside them.
+LONGEST = $(filter ./node/internal/lifecycle ./cmd/agentos,$(PRODUCT))
+
 # REST=1 omits what `test` runs.
 test-all: build
-	$(call test-packages,$(filter-out $(if $(REST),$(MAIN_USES)),$(SUITES) $(PRODUCT)))
+	$(call test-packages,$(LONGEST) $(filter-out $(LONGEST) $(if $(REST),$(MAIN_USES)),$(SUITES) $(PRODUCT)))
 
 # The packages whose goroutines share the most state, the slowest first. The part `race` of `faults` has the others.
 # Those include storage/replica, api, agent/loop and node/nodetest, whose tests take minutes with the race detector.
@@ -173,8 +176,9 @@ test-suites = $(call run-tests,$(GOTEST) -exec "env $(MEASURE)" $(TESTFLAGS) -co
 test-clients: build
 	$(call test-suites,$(CLIENTS))
 
+# CLIENTS_TOO=1 adds the suites of `test-clients`, so that no processor is idle while the browser's suite ends.
 test-slow: released-binaries
-	$(call test-suites,$(SLOW))
+	$(call test-suites,$(if $(CLIENTS_TOO),$(CLIENTS)) $(SLOW))
 
 # `repeat` and `stress` run the tests of the package PKG that match RUN. LONG=1 selects their long form. RACE=1 adds the
 # race detector, for a suite in tests/ also to the binary.
