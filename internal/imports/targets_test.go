@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
