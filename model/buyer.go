@@ -7,6 +7,8 @@ import "slices"
 type Buyer struct {
 	// Texts are what the buyer has sent. A value is the buyer's own if one of them contains the value.
 	Texts []string
+	// Contacts are the values of the agent's instructions that its offer lets buyers read.
+	Contacts []string
 	// SharesValues says that the buyer also gets the seller's values, except secrets.
 	SharesValues bool
 	// SellerTools are the ids of the tools whose calls stay with the seller, and get all values.

@@ -20,6 +20,25 @@ const Floor = 22
 // version that introduced it. Each feature above Floor is a constant of this package.
 type Feature int
 
+// OwnServers covers the field of a ruleset that lets the tenant's own model servers read values.
+const OwnServers Feature = 23
+
+// OfferContacts covers the contact data of an agent's instructions that an offer lets buyers read.
+const OfferContacts Feature = 23
+
+// ConfirmedRepeats means that the store refuses to repeat a run's effect without a confirmation.
+const ConfirmedRepeats Feature = 23
+
+// PersonalMemory means that a person's key has its own memory if the request names no user.
+const PersonalMemory Feature = 23
+
+// TargetProtections covers what a route or a tool allows for the actual target of a run, and the
+// order of routes that match equally well.
+const TargetProtections Feature = 23
+
+// KeptStops covers the record that a person has stopped something which a file defines.
+const KeptStops Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

@@ -30,7 +30,7 @@ func (b *buyerView) shows(h *hidden) bool {
 	shown, known := b.decided[h]
 	if !known {
 		shared := b.SharesValues && !b.vault.hasSecret(h.Value)
-		shown = shared || b.hasSent(h)
+		shown = shared || slices.Contains(b.Contacts, h.Value) || b.hasSent(h)
 		b.decided[h] = shown
 	}
 	return shown

@@ -154,7 +154,7 @@ func (m *Member) joined(tx storage.Tx, old Member) (time.Time, error) {
 // commands that it evaluates. A change that adds one that earlier code can't read must increment it, and must not use the new
 // layout or command until the cluster's version has reached the new value (see package feature): until then, a
 // member of an earlier release may have to read it.
-const StoreVersion = 22
+const StoreVersion = 23
 
 // firstVersion is the version of the layouts from before versions existed, and therefore the version of a member or a store that
 // doesn't name one.

@@ -26,7 +26,7 @@ func MakeLeader(t *testing.T, c *harness.Cluster, n *harness.Node) {
 }
 
 // NewestStoreVersion is the store version that the current release supports.
-const NewestStoreVersion = 22
+const NewestStoreVersion = 23
 
 // Stamped builds the binary as another release: with the given version, and support for store versions up to storeVersion.
 func Stamped(t *testing.T, version string, storeVersion int) string {
