@@ -163,7 +163,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 	}
 	var sent sending.Trace
 	began := c.g.now()
-	resp, err := e.Provider.Chat(WithTrace(WithTenant(sent.Watch(callCtx), c.caller.Tenant.ID), t.trace), m.Model, req, own)
+	resp, err := c.chat(WithTrace(WithTenant(sent.Watch(callCtx), c.caller.Tenant.ID), t.trace), e, m, req, own)
 	if abandoned(callCtx, err) && !sent.Unsent() {
 		t.abandoned = max(c.g.now().Sub(began), 1)
 	}
@@ -293,6 +293,7 @@ func (c *chatCall) finish(t *try, m *candidate, result *ChatResult, failure erro
 	}
 	if failure == nil {
 		c.name(message.ToolCalls)
+		c.inspect(message.ToolCalls)
 	} else {
 		message.ToolCalls = nil // a partial tool call is useless
 	}

@@ -251,6 +251,9 @@ type ConnectedBackend struct {
 	Exclusive bool
 	// Hosting says who runs the backend's models.
 	Hosting Hosting
+	// IsPrivate reports whether a model runs on an own server at a loopback or private address. It gets the
+	// provider's own list, and may be nil.
+	IsPrivate func(listed []Info, model string) bool
 }
 
 func (c ConnectedBackend) complete(models []Info) []Info {

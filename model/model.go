@@ -63,6 +63,8 @@ type ToolCall struct {
 	Arguments json.RawMessage `json:"arguments"`         // a JSON object
 	// Restored lists the values that policy has restored in Arguments.
 	Restored []Restored `json:"-"`
+	// Placeholder is set in the answer to a run if Arguments still have a placeholder.
+	Placeholder *KeptPlaceholder `json:"-"`
 }
 
 // Tool is a tool offered to a model.
@@ -245,6 +247,8 @@ type Info struct {
 	Placeholder bool `json:"-"`
 	// ShowsReasoning says that a stream has all of the model's output, so that the node can count it.
 	ShowsReasoning bool `json:"-"`
+	// Local is set if a server that can pass calls on to a hosted service says that it runs the model itself.
+	Local bool `json:"-"`
 }
 
 // ListPrice is the price of a million tokens in US dollars, without cache or long context.

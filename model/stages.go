@@ -230,6 +230,8 @@ const ReasonMarkedCall = "tool_call_redacted"
 type Restored struct {
 	Placeholder string `json:"placeholder"`
 	Value       string `json:"value"`
+	// Type is the value's built-in type. It is "" if a custom rule or a second type applies to the value.
+	Type string `json:"type,omitempty"`
 }
 
 // ReversibleRules is implemented by rules that belong to one call. Request and Texts replace values

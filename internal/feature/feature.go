@@ -23,6 +23,10 @@ type Feature int
 // OwnServers covers the field of a ruleset that lets the tenant's own model servers read values.
 const OwnServers Feature = 23
 
+// ExactRedaction covers what a forwarded run stores so that each target gets what its own ruleset allows,
+// and so that files and any number of values come back.
+const ExactRedaction Feature = 23
+
 // OfferContacts covers the contact data of an agent's instructions that an offer lets buyers read.
 const OfferContacts Feature = 23
 
@@ -92,6 +96,15 @@ func (f Feature) Require(r storage.Reader) error {
 			"complete the upgrade. The upgrade can't be rolled back afterwards.",
 		int(f), now,
 	).With("store_version", now).With("required_store_version", int(f))
+}
+
+// IsOn is Require for code that has something to do either way. Its error is a failed read.
+func (f Feature) IsOn(r storage.Reader) (bool, error) {
+	err := f.Require(r)
+	if fault.Is(err, fault.UnsupportedCapability) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // membersBehind counts the members, and returns the ids of those whose binaries lack the feature.

@@ -1,8 +1,10 @@
 package backend
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/model"
@@ -56,6 +58,21 @@ func (r *Record) hosting() model.Hosting {
 		return model.HostedService
 	}
 	return model.OwnNetwork
+}
+
+// isPrivate is model.ConnectedBackend.IsPrivate.
+func (r *Record) isPrivate(listed []model.Info, name string) bool {
+	if !isOwnServer(r.Kind) || netscope.Of(cmp.Or(r.URL, DefaultURL(r.Kind))) == netscope.Public {
+		return false
+	}
+
+	// An Ollama server passes the calls of its cloud models on to a hosted service. Such a model needn't be in
+	// the server's list, and a copy can have any name. Its tag also shows behind the OpenAI-compatible API.
+	tag := strings.ToLower(name)
+	if strings.HasSuffix(tag, ":cloud") || strings.HasSuffix(tag, "-cloud") {
+		return false
+	}
+	return r.Kind != "ollama" || slices.ContainsFunc(listed, func(m model.Info) bool { return m.Named(name) && m.Local })
 }
 
 // Kinds lists the kinds of backends, by name.

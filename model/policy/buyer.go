@@ -57,9 +57,10 @@ func (v *vault) hasSecret(value string) bool {
 }
 
 // writtenRules returns the rules that redact the values which a model has written out for the buyer.
-// A model can have read such a value in an image, or where no detector has found the value.
+// A model can have read such a value in an image, or where no detector has found the value. Contact data
+// stays, because an answer has far more public addresses, examples and version numbers than such values.
 func (r *reversible) writtenRules() *Rules {
-	kinds := r.in.kinds
+	kinds := r.in.kinds & (kSecret | kCard | kIBAN | kSSN)
 	if r.buyer.SharesValues {
 		kinds &= kSecret
 	}

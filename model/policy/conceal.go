@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -20,7 +21,7 @@ func ValueOf(r model.Restored) (_ Value, ok bool) {
 	if end < 1 || len(r.Value) < minKnown {
 		return Value{}, false
 	}
-	return Value{Type: r.Placeholder[1:end], Text: r.Value}, true
+	return Value{Type: cmp.Or(r.Type, r.Placeholder[1:end]), Text: r.Value}, true
 }
 
 func vaultOf(key []byte, values []Value) *vault {
@@ -38,18 +39,25 @@ type Concealer struct {
 	vault *vault
 	// unused has the values that it was given, until Keep meets their placeholders.
 	unused map[*hidden]bool
+	exact  bool
 }
 
 // NewConcealer returns a Concealer whose placeholders are hashed with key, and that knows values.
-func NewConcealer(set Ruleset, key []byte, values []Value) (*Concealer, error) {
+//
+// With exact, the Concealer changes only what set hides: a known value that set lets pass stays, and
+// so do the escapes and numbers of a JSON text. Without it, a request of an old run is reproduced.
+func NewConcealer(set Ruleset, key []byte, values []Value, exact bool) (*Concealer, error) {
 	set.Reversible = true
 	rules, err := Compile(set)
 	if err != nil {
 		return nil, err
 	}
 
-	c := &Concealer{rules: &rules.in, vault: vaultOf(key, values), unused: make(map[*hidden]bool)}
-	for _, h := range c.vault.added {
+	c := &Concealer{rules: &rules.in, vault: newVault(key), unused: make(map[*hidden]bool), exact: exact}
+	for _, value := range values {
+		h := c.vault.hide(value.Type, value.Text)
+		h.passes = exact && rules.Passes(value.Type, value.Text)
+		c.vault.insert(h)
 		c.unused[h] = true
 	}
 	return c, nil
@@ -57,7 +65,7 @@ func NewConcealer(set Ruleset, key []byte, values []Value) (*Concealer, error) {
 
 // Redact returns text with placeholders.
 func (c *Concealer) Redact(text string) string {
-	p := pass{rules: c.rules, vault: c.vault}
+	p := pass{rules: c.rules, vault: c.vault, exact: c.exact}
 	return p.text(p.escaped(text), noPath)
 }
 

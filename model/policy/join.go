@@ -55,7 +55,7 @@ func (j *Joiner) closing() string {
 	var address, style bool
 	for i := range j.views {
 		html := &j.views[i].whole.html
-		address = address || html.inAddress()
+		address = address || html.inAddress() || html.style
 		style = style || html.style
 	}
 

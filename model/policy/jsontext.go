@@ -138,6 +138,18 @@ func (w *jsonWalk) check(means string, from, to int, at *step) {
 	got := w.pass.data(means, func() string { return at.path(w.root()) })
 	w.pass.label, w.pass.value = outer, false
 	if got != means {
-		w.out, w.copied = append(append(w.out, w.in[w.copied:from]...), rawjson.Quote(got)...), to
+		w.out, w.copied = append(append(w.out, w.in[w.copied:from]...), w.literal(got, from, to)...), to
 	}
+}
+
+// literal returns what is written for the value between from and to, whose redacted text is got.
+func (w *jsonWalk) literal(got string, from, to int) []byte {
+	if w.pass.exact {
+		replaced, _ := w.pass.vault.conceal(string(w.in[from:to]), nil)
+		literal := []byte(replaced)
+		if replaced == got || (rawjson.Valid(literal) && rawjson.TextOrRaw(literal) == got) {
+			return literal
+		}
+	}
+	return rawjson.Quote(got)
 }

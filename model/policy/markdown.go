@@ -14,8 +14,12 @@ func (v *vault) placeholderAt(s string, final bool) (found spelling, more bool) 
 	m := matcher{vault: v}
 	if s[0] == ']' {
 		found = m.destination(s)
-	} else if h, rest := m.placeholder(s); h != nil && (s[0] != '[' || !m.continuesLink(rest)) {
-		found = spelling{hidden: h, size: len(s) - len(rest)} // a link keeps its brackets, and the name matches next
+	} else if h, rest := m.placeholder(s); h != nil {
+		found = spelling{hidden: h, size: len(s) - len(rest)}
+		if s[0] == '[' && m.continuesLink(rest) { // a link keeps its brackets
+			found.before = "["
+			found.size -= len("]") // which may begin a destination
+		}
 	}
 	return found, m.short && !final
 }

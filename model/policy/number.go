@@ -1,5 +1,7 @@
 package policy
 
+import "strings"
+
 const (
 	minCard = 13
 	maxCard = 19
@@ -161,9 +163,11 @@ func (w *window) iban(i int) verdict {
 	if !is(w.buf[i], cLetter) || w.after(i, cDigit|cLetter) {
 		return none
 	}
-	if i+2 < len(w.buf) && !is(w.buf[i+2], cDigit) {
+	if i+2 < len(w.buf) && !is(w.buf[i+2], cDigit) && !w.spacedCountry(i) {
 		return none // quickly rules out nearly every word
 	}
+
+	wrapped := false
 	var text [maxIBAN]byte
 	n, length := 0, 4
 	j := i
@@ -188,13 +192,16 @@ func (w *window) iban(i int) verdict {
 				}
 			}
 		default:
-			c, width, open := w.gap(j)
+			c, width, open := w.ibanGap(j)
 			if open {
 				return more
 			}
-			if width == 0 || c == '.' || n < 4 || !alnum(w.buf[j-1]) {
+
+			misplaced := n < 4 && (n != 2 || c != ' ')
+			if width == 0 || c == '.' || misplaced || (wrapped && c == '\n') || !alnum(w.buf[j-1]) {
 				return none
 			}
+			wrapped = wrapped || c == '\n'
 			j += width - 1
 		}
 		j++
@@ -206,10 +213,33 @@ func (w *window) iban(i int) verdict {
 	} else if alnum(w.buf[j]) {
 		return none
 	}
-	if mod97(text[:n]) != 1 {
+	// One in 97 sentences that begin like "AT 10 WE MEET" has valid check digits.
+	mayBeWords := (wrapped || w.buf[i+2] == ' ') && 2*countDigits(string(text[:n])) < n
+	if mayBeWords || mod97(text[:n]) != 1 {
 		return none
 	}
 	return verdict{n: j - i}
+}
+
+// spacedCountry reports whether two capitals and a space stand at i, as in "DE 89 3704".
+func (w *window) spacedCountry(i int) bool {
+	isCapital := func(c byte) bool { return 'A' <= c && c <= 'Z' }
+	return w.buf[i+2] == ' ' && isCapital(w.buf[i]) && isCapital(w.buf[i+1])
+}
+
+// ibanGap is gap, but also admits a line break with the margins and quotation marks of a wrapped mail.
+func (w *window) ibanGap(i int) (c byte, n int, open bool) {
+	const longest = 12
+	rest := w.buf[i:min(i+longest, len(w.buf))]
+	n = len(rest) - len(strings.TrimLeft(rest, " \t\r\n>"))
+
+	switch {
+	case i+n == len(w.buf) && !w.final:
+		return 0, 0, true
+	case strings.Count(rest[:n], "\n") == 1:
+		return '\n', n, false
+	}
+	return w.gap(i)
 }
 
 // mod97 computes the checksum of an IBAN (ISO 7064, MOD 97-10), in which the first four characters come last.

@@ -273,6 +273,8 @@ func (w *window) ordinaryEmail(i, n int) judgement {
 	case user == "git", user == "hg", user == "svn", strings.HasSuffix(w.buf[:i], "ssh://"), versioned(domain),
 		scaledImage.MatchString(domain):
 		return ordinary
+	case len(user) == digestLen && "@"+domain == addressDomain: // a spelled placeholder, in a model's thoughts
+		return ordinary
 	case strings.Trim(user, "+-") == "": // the markers of a diff before a decorator, as in +@app.route
 		return ordinary
 	}

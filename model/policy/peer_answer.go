@@ -9,11 +9,12 @@ import (
 )
 
 // PeerAnswers restores values in what another organisation has written. That organisation chooses
-// every URL there, so no value is restored in any. It must be used by one goroutine only.
+// every URL there, so all of them are guarded. It must be used by one goroutine only.
 type PeerAnswers struct {
-	vault *vault
-	size  int // of the values that it has restored
-	limit int // of size
+	vault   *vault
+	request *Request
+	size    int // of the values that it has restored
+	limit   int // of size
 
 	bySchema bool
 }
@@ -26,17 +27,17 @@ func NewPeerAnswers(key []byte, values []Value) *PeerAnswers {
 // Within returns a PeerAnswers that stops restoring once its values exceed limit bytes in total. A short
 // text can repeat the placeholder of a long value.
 func (a *PeerAnswers) Within(limit int) *PeerAnswers {
-	return &PeerAnswers{vault: a.vault, limit: limit, bySchema: a.bySchema}
+	return &PeerAnswers{vault: a.vault, request: a.request, limit: limit, bySchema: a.bySchema}
 }
 
-// BySchema returns a PeerAnswers for a run whose own request has an output schema, or has none. With a
-// schema, an escaped line break in a JSON string ends a bare URL.
-func (a *PeerAnswers) BySchema(has bool) *PeerAnswers {
-	return &PeerAnswers{vault: a.vault, limit: a.limit, bySchema: has}
+// To returns a PeerAnswers for the answers to a request, whose addresses get their values back. If the
+// request has an output schema, an escaped line break in a JSON string ends a bare URL.
+func (a *PeerAnswers) To(request *Request, bySchema bool) *PeerAnswers {
+	return &PeerAnswers{vault: a.vault, request: request, limit: a.limit, bySchema: bySchema}
 }
 
 // Unrestored counts the placeholders that are left in a restored text.
-func (a *PeerAnswers) Unrestored(text string) int { return a.vault.unrestored(text) }
+func (a *PeerAnswers) Unrestored(text string) int { return newRecogniser(a.vault).count(text) }
 
 // Size returns the bytes of the values that a has restored.
 func (a *PeerAnswers) Size() int { return a.size }
@@ -45,14 +46,34 @@ func linkGuard() *urlGuard {
 	return &urlGuard{written: urlTracker{links: true}, decoded: urlTracker{links: true}}
 }
 
+func (a *PeerAnswers) restorer(bySchema bool) *restorer {
+	guard := func() *urlGuard {
+		g := linkGuard()
+		g.bySchema = bySchema
+		return g
+	}
+	return &restorer{vault: a.vault, guard: guard, request: a.request, size: a.size, limit: a.limit}
+}
+
 // Text returns text with its values.
 func (a *PeerAnswers) Text(text string) string {
-	r := restorer{vault: a.vault, urls: linkGuard(), size: a.size, limit: a.limit}
-	r.urls.bySchema = a.bySchema
-
-	restored := r.push(text, true)
+	r := a.restorer(a.bySchema)
+	restored := r.whole(text)
 	a.size = r.size
 	return restored
+}
+
+// Arguments returns the arguments of a call of the client's tool with their values. schema is the tool's.
+func (a *PeerAnswers) Arguments(arguments, schema json.RawMessage) json.RawMessage {
+	r := a.restorer(false)
+	restored := r.arguments(arguments, schema)
+	a.size = r.size
+	return restored
+}
+
+// KeepsPlaceholder reports whether restored arguments still have one of the run's placeholders.
+func (a *PeerAnswers) KeepsPlaceholder(arguments json.RawMessage) bool {
+	return newRecogniser(a.vault).inCall(arguments, true) != nil
 }
 
 // JSON returns a document with its values. It is treated as one text, because that is how a chat
@@ -65,8 +86,8 @@ func (a *PeerAnswers) JSON(document json.RawMessage) json.RawMessage {
 	return restored
 }
 
-// leavesAddressOpen reports whether a string ends inside the address of an image. A reader may show the
-// strings in another order, as a question is shown before its options.
+// leavesAddressOpen reports whether a string ends inside the address of an image, and another string may
+// have a placeholder. A reader may show the strings in another order, as a question is shown before its options.
 func leavesAddressOpen(document json.RawMessage) bool {
 	for token := range rawjson.Tokens(document) {
 		if token.Kind != '"' {
@@ -77,7 +98,9 @@ func leavesAddressOpen(document json.RawMessage) bool {
 		for _, c := range []byte(rawjson.TextOrRaw(document[token.From:token.To])) {
 			t.feed(c)
 		}
-		if t.html.inAddress() || t.markdown.inInline() {
+
+		isOpen := t.html.style || t.html.inAddress() || t.markdown.inInline()
+		if isOpen && (MayHavePlaceholder(document[:token.From]) || MayHavePlaceholder(document[token.To:])) {
 			return true
 		}
 	}
@@ -100,8 +123,16 @@ func NewPeerStream() *PeerStream { return &PeerStream{released: *linkGuard()} }
 // Begin starts the next answer, and discards what is left of the last. An address that was left open
 // stays so, because a reader may join the answers.
 func (s *PeerStream) Begin(a *PeerAnswers) {
-	s.restorer = restorer{vault: a.vault, urls: new(s.released), limit: a.limit}
-	s.restorer.urls.beginAnswer(a.bySchema)
+	guard := new(s.released)
+	guard.beginAnswer(a.bySchema)
+
+	endsApproved := s.restorer.out != nil && s.restorer.out.endsApproved
+	s.restorer = restorer{vault: a.vault, guard: func() *urlGuard { return guard }, request: a.request, limit: a.limit}
+	s.restorer.begin()
+
+	last := guard.written.recent.last()
+	s.restorer.out.foreign = guard.inAddress() || (last != 0 && last != ' ')
+	s.restorer.out.endsApproved = endsApproved
 	s.waiting.Reset()
 }
 
@@ -109,13 +140,13 @@ func (s *PeerStream) Begin(a *PeerAnswers) {
 func (s *PeerStream) Push(piece string, final bool) string {
 	s.previous = s.released
 	s.waiting.WriteString(s.restorer.push(piece, final))
-	if !final && !s.restorer.urls.idle() {
+	if !final && !s.restorer.out.urls.idle() {
 		return ""
 	}
 
 	text := s.waiting.String()
 	s.waiting.Reset()
-	s.released = *s.restorer.urls
+	s.released = *s.restorer.out.urls
 	return text
 }
 
@@ -123,4 +154,6 @@ func (s *PeerStream) Push(piece string, final bool) string {
 func (s *PeerStream) Withdraw() { s.released = s.previous }
 
 // Waiting returns how many bytes are held back.
-func (s *PeerStream) Waiting() int { return s.waiting.Len() }
+func (s *PeerStream) Waiting() int {
+	return s.waiting.Len() + len(s.restorer.out.text) - s.restorer.out.taken
+}

@@ -14,7 +14,7 @@ import (
 func concealed(t testing.TB) (string, *policy.PeerAnswers) {
 	t.Helper()
 	key := []byte("key")
-	c, err := policy.NewConcealer(policy.Default(), key, nil)
+	c, err := policy.NewConcealer(policy.Default(), key, nil, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestPeerAnswers_URLs(t *testing.T) {
 func TestConcealer_KnownValues(t *testing.T) {
 	t.Parallel()
 	phone := policy.Value{Type: policy.Phone, Text: "030 1234567"}
-	c, err := policy.NewConcealer(policy.Default(), []byte("key"), []policy.Value{{Type: policy.Email, Text: "gone@example.com"}, phone})
+	c, err := policy.NewConcealer(policy.Default(), []byte("key"), []policy.Value{{Type: policy.Email, Text: "gone@example.com"}, phone}, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestConcealer_RestoredAnswers(t *testing.T) {
 	t.Parallel()
 	const request = "Pay DE89 3704 0044 0532 0130 00 or 4111 1111 1111 1111, or call 030 1234567."
 	concealer := func(key string, known []policy.Value) *policy.Concealer {
-		c, err := policy.NewConcealer(policy.Default(), []byte(key), known)
+		c, err := policy.NewConcealer(policy.Default(), []byte(key), known, true)
 		if err != nil {
 			t.Fatal(err)
 		}

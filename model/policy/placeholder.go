@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 )
@@ -31,6 +32,8 @@ type hidden struct {
 	typ string
 	// escaped is the value as it is written inside a JSON string.
 	escaped string
+	// passes says that the placeholder is restored, but the value is no longer replaced.
+	passes bool
 }
 
 // vault holds the values that were replaced in one call.
@@ -59,6 +62,13 @@ func newVault(key []byte) *vault {
 
 // add remembers a value of a type.
 func (v *vault) add(typ, value string) *hidden {
+	h := v.hide(typ, value)
+	v.insert(h)
+	return h
+}
+
+// hide returns a value with its placeholder. It doesn't remember a new value.
+func (v *vault) hide(typ, value string) *hidden {
 	if v.mac == nil {
 		v.mac = hmac.New(sha256.New, v.key)
 	}
@@ -74,9 +84,7 @@ func (v *vault) add(typ, value string) *hidden {
 	if h := v.byName[name]; h != nil {
 		return h
 	}
-	h := &hidden{Restored: model.Restored{Placeholder: "[" + name + "]", Value: value}, typ: typ, escaped: escape(value)}
-	v.insert(h)
-	return h
+	return &hidden{Restored: model.Restored{Placeholder: "[" + name + "]", Value: value}, typ: typ, escaped: escape(value)}
 }
 
 // insert adds a value whose placeholder was computed with the same key, unless it is known.
@@ -86,8 +94,10 @@ func (v *vault) insert(h *hidden) {
 		return
 	}
 	v.byName[name], v.labels = h, appendNew(v.labels, name[:len(name)-digestLen])
-	v.index(h.Value, h)
-	v.index(h.escaped, h)
+	if !h.passes {
+		v.index(h.Value, h)
+		v.index(h.escaped, h)
+	}
 	v.added, v.state = append(v.added, h), sha256.Sum256(append(v.state[:], h.typ+"\x00"+h.Value...))
 }
 
@@ -227,4 +237,52 @@ func (v *vault) joinOverlaps(s string, found []model.Redaction) (joined []model.
 		}
 	}
 	return joined
+}
+
+// maxLabel is the length of the longest label.
+const maxLabel = id.MaxLen + len("_")
+
+// placeholderStart returns the position of the "[" if before ends with that bracket and a label, and
+// digest has the form of a digest. Otherwise it returns -1.
+func placeholderStart(before, digest string) int {
+	notLower := func(r rune) bool { return r < 'a' || r > 'z' }
+	if !strings.HasSuffix(before, "_") || len(digest) != digestLen || strings.ContainsFunc(digest, notLower) {
+		return -1
+	}
+
+	start := len(strings.TrimRight(before, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")) - 1
+	if size := len(before) - start - 1; start < 0 || before[start] != '[' || size < len("A_") || size > maxLabel {
+		return -1
+	}
+	return start
+}
+
+// replacePlaceholders returns text with each placeholder replaced by what replace returns for its name,
+// unless that reports false. The placeholders needn't be those of any vault.
+func replacePlaceholders(text string, replace func(name string) (string, bool)) string {
+	var out strings.Builder
+	copied := 0
+	for end := digestLen; end < len(text); end++ {
+		next := strings.IndexByte(text[end:], ']')
+		if next < 0 {
+			break
+		}
+
+		end += next
+		start := placeholderStart(text[:end-digestLen], text[end-digestLen:end])
+		if start < 0 {
+			continue
+		}
+
+		if replacement, ok := replace(text[start+1 : end]); ok {
+			out.WriteString(text[copied:start])
+			out.WriteString(replacement)
+			copied = end + 1
+		}
+	}
+
+	if copied == 0 {
+		return text
+	}
+	return out.String() + text[copied:]
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
-	"github.com/nexixai/agentos/model"
 )
 
 // maxRestored limits the bytes of the values that are restored in one answer. Without it, a short
@@ -21,86 +20,128 @@ type restorer struct {
 	vault *vault
 	held  string // may be the beginning of a placeholder
 	json  quoting
-	urls  *urlGuard  // nil if values are restored in addresses too
-	buyer *buyerView // nil if all values are restored
-	size  int        // of the values so far
-	limit int        // of size; 0 means maxRestored
+	// guard returns the guard of a text. It is nil if values are restored in addresses too.
+	guard   func() *urlGuard
+	request *Request     // may be nil
+	out     *guardedText // nil before a text begins
+	buyer   *buyerView   // nil if all values are restored
+	size    int          // of the values so far
+	limit   int          // of size; 0 means maxRestored
 	// restored lists the values since the last call of take, each once.
-	restored []model.Restored
+	restored []*hidden
 	listed   map[*hidden]bool
+	any      bool // a value has been restored
 }
 
-// push returns as much of the text as is decided. final means that the text ends with this piece.
+// begin starts another text.
+func (r *restorer) begin() {
+	r.out = &guardedText{request: r.request, restored: r.record}
+	if r.guard != nil {
+		r.out.urls = r.guard()
+	}
+}
+
+// whole restores a text on its own.
+func (r *restorer) whole(text string) string {
+	r.out = nil
+	return r.push(text, true)
+}
+
+// push returns as much of the text as is decided. final means that the text, or a block of it, ends with
+// this piece.
 func (r *restorer) push(piece string, final bool) string {
 	if len(r.vault.labels) == 0 {
 		return piece
 	}
+	if r.out == nil {
+		r.begin()
+	}
+
 	text := r.held + piece
-	var out strings.Builder
-	at, copied := 0, 0
+	at := 0
 	for at < len(text) {
 		h, more := r.vault.placeholderAt(text[at:], final)
 		if more {
 			break
 		}
-		if h.hidden == nil || r.size > cmp.Or(r.limit, maxRestored) {
-			r.skip(text[at : at+1])
-			at++
-			continue
+
+		if h.hidden == nil || !r.buyer.shows(h.hidden) || r.size > cmp.Or(r.limit, maxRestored) {
+			h.size = max(h.size, 1)
+			r.follow(text[at : at+h.size])
+			r.out.write(text[at : at+h.size])
+		} else {
+			h = r.asRequested(h)
+			r.restore(h, text[at:at+h.size])
 		}
-		if !r.buyer.shows(h.hidden) || !r.urls.admits(h.before, h.Value) {
-			r.skip(text[at : at+h.size])
-			at += h.size
-			continue
-		}
-		value := h.Value
-		if r.json.inString {
-			value = h.escaped
-		}
-		out.WriteString(text[copied:at])
-		out.WriteString(h.before + value + h.after)
-		r.record(h.hidden)
-		for i := range len(h.before) {
-			r.json.feed(h.before[i])
-		}
-		r.json.feed('x') // a value counts as a word, whatever it contains
-		r.urls.feed(h.before)
-		r.urls.feedValue(value)
-		r.urls.feed(h.after)
 		at += h.size
-		copied = at
 	}
-	if r.held = text[at:]; final {
+
+	r.held = text[at:]
+	if final {
 		r.json = quoting{}
 	}
-	if copied == 0 {
-		return text[:at]
-	}
-	out.WriteString(text[copied:at])
-	return out.String()
+	return r.out.take(final)
 }
 
-// skip follows a text that stays as it is.
-func (r *restorer) skip(text string) {
+// restore writes the value for a placeholder, or leaves the decision to the end of its address.
+func (r *restorer) restore(h spelling, written string) {
+	value := h.Value
+	if r.json.inString {
+		value = h.escaped
+	}
+
+	r.size += len(h.escaped)           // also if the value is withheld in the end, because it takes memory until then
+	r.follow(h.before + "x" + h.after) // a value counts as a word, whatever it contains
+
+	if !r.out.urls.admits(h.before, h.Value) {
+		r.out.hold(h.hidden, written, h.before+value+h.after)
+		return
+	}
+
+	r.record(h.hidden)
+	r.out.write(h.before)
+	r.out.writeValue(value)
+	r.out.write(h.after)
+}
+
+// asRequested returns a placeholder without the brackets that a link would need, if the request has the
+// value without them.
+func (r *restorer) asRequested(h spelling) spelling {
+	plain := spelling{hidden: h.hidden, size: h.size}
+	switch {
+	case h.before == "":
+	case h.before == "[" && r.request.contains(h.Value+"("):
+		plain.size += len("]")
+		return plain
+	case h.before != "[":
+		plain.before = strings.Replace(h.before, "<", "", 1)
+		plain.after = ")"
+		if r.request.contains(plain.before + h.Value + plain.after) {
+			return plain
+		}
+	}
+	return h
+}
+
+func (r *restorer) follow(text string) {
 	for i := range len(text) {
 		r.json.feed(text[i])
 	}
-	r.urls.feed(text)
 }
 
 func (r *restorer) record(h *hidden) {
-	r.size += len(h.escaped)
+	r.any = true
 	if r.listed[h] {
 		return
 	}
 	if r.listed == nil {
 		r.listed = map[*hidden]bool{}
 	}
-	r.listed[h], r.restored = true, append(r.restored, h.Restored)
+	r.listed[h], r.restored = true, append(r.restored, h)
 }
 
 // take returns the values that were restored since its last call.
-func (r *restorer) take() []model.Restored {
+func (r *restorer) take() []*hidden {
 	restored := r.restored
 	r.restored, r.listed = nil, nil
 	return restored
@@ -121,7 +162,7 @@ func (r *restorer) err() error {
 // tool's schema asks for one.
 func (r *restorer) arguments(raw, schema json.RawMessage) json.RawMessage {
 	if !rawjson.Valid(raw) {
-		return json.RawMessage(r.push(string(raw), true))
+		return json.RawMessage(r.whole(string(raw)))
 	}
 	var out json.RawMessage
 	var member string
@@ -135,7 +176,7 @@ func (r *restorer) arguments(raw, schema json.RawMessage) json.RawMessage {
 		if token.Name {
 			member = text
 		}
-		if restored := r.push(text, true); restored != text {
+		if restored := r.whole(text); restored != text {
 			literal := rawjson.Quote(restored)
 			if !token.Name && isNumber(restored) {
 				if numeric == nil {

@@ -1,8 +1,6 @@
 package policy
 
 import (
-	"bytes"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +24,7 @@ type reversible struct {
 	vault *vault
 	tools []model.Tool // as the model sees them
 	buyer *buyerView   // nil unless the answer goes to a buyer
+	asked *Request     // has the caller's own messages
 }
 
 var _ model.ReversibleRules = (*reversible)(nil)
@@ -51,7 +50,27 @@ func (r *reversible) Request(req *model.ChatRequest) (*model.ChatRequest, model.
 	if req.Buyer != nil {
 		r.buyer = newBuyerView(*req.Buyer, r.vault)
 	}
+
+	r.asked = NewRequest(func() []string { return callersTexts(req.Messages) })
 	return out, outcome, err
+}
+
+// callersTexts returns the messages that no model has written. A tool's result doesn't count either,
+// because many tools repeat what the model has sent them.
+func callersTexts(messages []model.Message) (texts []string) {
+	for i := range messages {
+		m := &messages[i]
+		isSummary := len(m.Restored) > 0
+		if (m.Role == "user" || m.Role == "system") && !isSummary {
+			texts = append(texts, m.Content)
+		}
+	}
+	return texts
+}
+
+// restorer returns the restorer of an answer's text.
+func (r *reversible) restorer() restorer {
+	return restorer{vault: r.vault, guard: r.imageGuard, request: r.asked, buyer: r.buyer}
 }
 
 // Answer implements model.Rules. The rules for answers see the restored text. Thoughts keep their
@@ -65,21 +84,20 @@ func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome
 		m, written = r.redactWritten(m)
 	}
 
-	restore := restorer{vault: r.vault, urls: r.imageGuard(), buyer: r.buyer}
-	m.Content, m.Parts = restore.blocks(&m)
-	m.Restored, m.ToolCalls, m.Commentary = restore.take(), slices.Clone(m.ToolCalls), slices.Clone(m.Commentary)
-	for i, text := range m.Commentary {
-		restore.urls = r.imageGuard()
-		m.Commentary[i] = restore.push(text, true)
-		restore.take()
-	}
+	restore := r.restorer()
+	changeText(&m, func(block string) string { return restore.push(block, true) })
+	m.Restored = r.withTypes(restore.take())
 
-	restore.urls = nil // a tool gets its values also in an address
+	m.Commentary = changeAll(m.Commentary, restore.whole)
+	restore.take()
+
+	restore.guard = nil // a tool gets its values also in an address
+	m.ToolCalls = slices.Clone(m.ToolCalls)
 	for i := range m.ToolCalls {
 		if call := &m.ToolCalls[i]; r.restoresInto(call.Name) {
 			restore.buyer = r.viewFor(call.Name)
 			call.Arguments = restore.arguments(call.Arguments, r.tool(call.Name).InputSchema)
-			call.Restored = restore.take()
+			call.Restored = r.withTypes(restore.take())
 		}
 	}
 	if err := restore.err(); err != nil {
@@ -89,32 +107,26 @@ func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome
 	if err == nil {
 		outcome = withRedactions(outcome, written)
 	}
-	if err == nil && restore.size > 0 {
+	if err == nil && restore.any {
 		outcome.Reasons = append(slices.Clip(outcome.Reasons), ReasonRestored)
 	}
-
-	outcome.Unrestored = r.vault.unrestored(m.Content)
-	for _, text := range m.Commentary {
-		outcome.Unrestored += r.vault.unrestored(text)
-	}
-	return m, outcome, err
+	return m, r.withUnrestored(outcome, &m), err
 }
 
-// blocks returns the restored text of m, and its parts.
-func (r *restorer) blocks(m *model.Message) (string, []model.Part) {
-	parts := slices.Clone(m.Layout())
-	if parts == nil {
-		return r.push(m.Content, true), nil
+// withUnrestored returns an outcome that also says which placeholders are left in an answer.
+func (r *reversible) withUnrestored(o model.PolicyOutcome, m *model.Message) model.PolicyOutcome {
+	left := newRecogniser(r.vault)
+	o.Unrestored = left.count(m.Content)
+	for _, text := range m.Commentary {
+		o.Unrestored += left.count(text)
 	}
-	var text strings.Builder
-	for i, p := range parts {
-		if p.Kind == model.TextPart {
-			parts[i].Start = text.Len()
-			text.WriteString(r.push(m.Content[p.Start:p.End], true))
-			parts[i].End = text.Len()
+
+	for _, call := range m.ToolCalls {
+		if left.count(string(call.Arguments)) > 0 {
+			o.Reasons = appendNew(slices.Clip(o.Reasons), model.ReasonMarkedCall)
 		}
 	}
-	return text.String(), parts
+	return o
 }
 
 // tool returns the offered tool with this name, or the zero value.
@@ -128,18 +140,19 @@ func (r *reversible) tool(name string) model.Tool {
 // restoresInto reports whether a call of the named tool gets values. Callers correct misspelt
 // names, so where FetchTool is offered, any name that wasn't offered may turn out to be its.
 func (r *reversible) restoresInto(name string) bool {
-	fetches := func(t model.Tool) bool { return t.ID == FetchTool || t.Name == FetchTool }
 	if t := r.tool(name); t.Name != "" {
 		return !fetches(t)
 	}
 	return !slices.ContainsFunc(r.tools, fetches)
 }
 
+func fetches(t model.Tool) bool { return t.ID == FetchTool || t.Name == FetchTool }
+
 // Stream implements model.Rules.
 func (r *reversible) Stream() model.Filter {
 	next := r.filter(r.Answer)
 	next.args.vault = r.vault
-	restoring := &restoringFilter{rules: r, restore: restorer{vault: r.vault, urls: r.imageGuard(), buyer: r.buyer}, next: next}
+	restoring := &restoringFilter{rules: r, restore: r.restorer(), next: next}
 	if r.buyer == nil {
 		return restoring
 	}
@@ -192,41 +205,10 @@ func (f *restoringFilter) push(d model.Delta, final bool, emit func(model.Delta)
 func (p *pass) recall(restored []model.Restored) {
 	for _, r := range restored {
 		for _, typ := range p.rules.types {
-			if r.Value != "" && hasPlaceholder(r.Placeholder, typ) && !p.rules.allow.has(r.Value) {
+			label, _, _ := strings.CutLast(r.Placeholder, "_")
+			if r.Value != "" && label+"_" == "["+labelOf(typ) && !p.rules.allow.has(r.Value) {
 				p.vault.add(typ, r.Value)
 			}
 		}
 	}
-}
-
-// hasPlaceholder reports whether s contains something with the form of a placeholder of this type.
-func hasPlaceholder(s, typ string) bool {
-	for begin, found := "["+labelOf(typ), true; found; {
-		if _, s, found = strings.Cut(s, begin); len(s) > digestLen && s[digestLen] == ']' {
-			return true
-		}
-	}
-	return false
-}
-
-// copiedMark matches a redaction mark as models copy it: also without its type, in other letters, or
-// without its brackets.
-var copiedMark = regexp.MustCompile(`(?i:\[redacted)|\bREDACTED:|"REDACTED"`)
-
-// hasMark reports whether the arguments of a call contain a redaction mark.
-func hasMark(arguments []byte) bool {
-	likely := bytes.Contains(arguments, []byte("EDACTED")) || bytes.Contains(arguments, []byte("edacted"))
-	return likely && copiedMark.Match(arguments)
-}
-
-// marked reports whether a tool would get a redaction mark or a placeholder instead of a value.
-func (r *Rules) marked(call model.ToolCall) bool {
-	if len(r.in.types)+len(r.out.types) > 0 && hasMark(call.Arguments) {
-		return true
-	}
-	if !r.reversible {
-		return false
-	}
-	arguments := string(call.Arguments)
-	return slices.ContainsFunc(r.in.types, func(typ string) bool { return hasPlaceholder(arguments, typ) })
 }

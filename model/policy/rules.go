@@ -72,6 +72,7 @@ type pass struct {
 	label      string     // name of the JSON member whose value is being looked at
 	value      bool       // that value is a number
 	vault      *vault     // set if values are replaced by placeholders instead of marks
+	exact      bool       // a JSON text changes only where it has values, even if it is then no longer valid
 	memo       *memo.Memo // has the results for fields of earlier requests; may be nil
 }
 

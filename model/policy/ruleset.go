@@ -60,6 +60,8 @@ type Ruleset struct {
 	// Reversible means that models get a stable placeholder for each value, which is restored in their
 	// answers. What a model writes itself is only redacted by expressions with the direction Out.
 	Reversible bool `json:"reversible,omitempty"`
+	// TrustOwnServers lets the tenant's own model servers read most of the values that Reversible hides.
+	TrustOwnServers bool `json:"trust_own_servers,omitempty"`
 	// Files says whether calls may have images and PDFs, which no rule can read: AllowFiles or RefuseFiles. If it is "", they are refused where
 	// Deny has rules for what models get.
 	Files string `json:"files,omitempty"`
@@ -95,7 +97,9 @@ type Limits struct {
 func Default() Ruleset { return Ruleset{ID: DefaultID, Redact: Types()} }
 
 // Reversible returns the ruleset pol_reversible: it replaces every type by placeholders.
-func Reversible() Ruleset { return Ruleset{ID: ReversibleID, Redact: Types(), Reversible: true} }
+func Reversible() Ruleset {
+	return Ruleset{ID: ReversibleID, Redact: Types(), Reversible: true, TrustOwnServers: true}
+}
 
 func mustCompile(r Ruleset) *Rules {
 	rules, err := Compile(r)

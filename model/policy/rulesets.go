@@ -2,6 +2,7 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
@@ -21,17 +23,20 @@ type Rulesets struct {
 	commands *Commands
 	records  tenancy.Records[Stored]
 	compiled tenancy.Decoded[*Rules]
-	// reversible is the built-in ruleset ReversibleID.
-	reversible *Rules
+	// reversible is the built-in ruleset ReversibleID. distrusting is the same before feature.OwnServers.
+	reversible, distrusting *Rules
 	// keys has the tenants' placeholder keys, by their ids. A key never changes, and an id isn't reused.
 	keys sync.Map
 }
 
 // NewRulesets returns the Rulesets in store.
 func NewRulesets(store storage.Store, commands *Commands, log *zap.Logger) *Rulesets {
+	distrusting := Reversible()
+	distrusting.TrustOwnServers = false
+
 	return &Rulesets{
 		commands: commands, records: tenancy.Records[Stored]{Table: &commands.table, Store: store, Log: log},
-		reversible: mustCompile(Reversible()),
+		reversible: mustCompile(Reversible()), distrusting: mustCompile(distrusting),
 	}
 }
 
@@ -48,8 +53,8 @@ func (r *Rulesets) Lookup(ctx context.Context, tenantID, policyID string) (rules
 			return err
 		}
 		if raw == nil && policyID == ReversibleID {
-			rules = r.reversible
-			return nil
+			rules, err = r.builtInReversible(s)
+			return err
 		}
 		if raw == nil {
 			return table.NotFound()
@@ -69,6 +74,13 @@ func (r *Rulesets) Lookup(ctx context.Context, tenantID, policyID string) (rules
 	return rules, err == nil, err
 }
 
+func (r *Rulesets) builtInReversible(s storage.Reader) (*Rules, error) {
+	if on, err := feature.OwnServers.IsOn(s); err != nil || !on {
+		return r.distrusting, err
+	}
+	return r.reversible, nil
+}
+
 // IDs has the signature of Options.IDs.
 func (r *Rulesets) IDs(ctx context.Context, tenantID string) (ids []string, err error) {
 	prefix := r.records.Table.Key(tenantID, "")
@@ -86,9 +98,12 @@ func (r *Rulesets) builtIn(ctx context.Context, read storage.Read, tenantID stri
 	err = r.records.Store.View(ctx, read, func(s storage.Snapshot) error {
 		list = []Stored{{TenantID: tenantID, Ruleset: Default()}}
 		own, err := s.Get(r.records.Table.Key(tenantID, ReversibleID))
-		if own == nil {
-			list = append(list, Stored{TenantID: tenantID, Ruleset: Reversible()})
+		if own != nil || err != nil {
+			return err
 		}
+
+		rules, err := r.builtInReversible(s)
+		list = append(list, Stored{TenantID: tenantID, Ruleset: rules.source})
 		return err
 	})
 	return list, err
@@ -112,10 +127,18 @@ func (r *Rulesets) List(ctx context.Context, read storage.Read, tenantID, cursor
 	return r.records.List(ctx, read, tenantID, cursor, limit, builtIn...)
 }
 
+// Definition is a ruleset as it is put. Its two switches are nil if they are left out.
+type Definition struct {
+	Ruleset
+	Reversible      *bool `json:"reversible"`
+	TrustOwnServers *bool `json:"trust_own_servers"`
+}
+
 // Put creates a ruleset or replaces the one with its id; created reports which. If the ruleset can't be compiled, it returns
 // fault.InvalidRequest with the field, and for DefaultID fault.Conflict.
-func (r *Rulesets) Put(ctx context.Context, by tenancy.Actor, set Ruleset) (stored *Stored, created bool, index uint64, err error) {
-	if err := r.Check(ctx, by.Auth.TenantID, &set); err != nil {
+func (r *Rulesets) Put(ctx context.Context, by tenancy.Actor, d Definition) (stored *Stored, created bool, index uint64, err error) {
+	set, err := r.Check(ctx, by.Auth.TenantID, d)
+	if err != nil {
 		return nil, false, 0, err
 	}
 	done, index, err := r.commands.put.Do(ctx, r.records.Store, id.New(id.Command), putArgs{By: by.ForTenant(), Ruleset: set})
@@ -125,32 +148,55 @@ func (r *Rulesets) Put(ctx context.Context, by tenancy.Actor, set Ruleset) (stor
 	return &done.Stored, done.Created, index, nil
 }
 
-// Check validates set as Put does, and changes it to the form in which it would be stored. Without a
-// list of types, it keeps that of the stored ruleset, and a new ruleset gets all types.
-func (r *Rulesets) Check(ctx context.Context, tenantID string, set *Ruleset) error {
+// Check validates a definition as Put does, and returns the ruleset that would be stored.
+func (r *Rulesets) Check(ctx context.Context, tenantID string, d Definition) (set Ruleset, err error) {
+	set = d.Ruleset
 	if set.ID == DefaultID {
-		return isDefault()
+		return set, isDefault()
 	}
-	if _, err := Compile(*set); err != nil {
-		return strictjson.Within("ruleset", err)
+	if _, err := Compile(set); err != nil {
+		return set, strictjson.Within("ruleset", err)
 	}
 	if faults := set.garbledPatterns(); len(faults) > 0 {
-		return strictjson.Within("ruleset", faults[0])
-	}
-	if set.Redact != nil {
-		return nil
+		return set, strictjson.Within("ruleset", faults[0])
 	}
 
-	stored, _, err := r.Get(ctx, storage.Read{}, tenantID, set.ID)
-	switch {
-	case fault.Is(err, fault.NotFound):
-		set.Redact = Types()
-	case err != nil:
-		return err
-	default:
-		set.Redact = append([]string{}, stored.Redact...)
+	if set.Redact == nil {
+		base, err := r.baseOf(ctx, tenantID, set.ID)
+		if err != nil {
+			return set, err
+		}
+
+		set.Redact = append([]string{}, base.Redact...)
+		set.Reversible = base.Reversible
+		set.TrustOwnServers = base.TrustOwnServers
 	}
-	return nil
+
+	set.Reversible = *cmp.Or(d.Reversible, &set.Reversible)
+	set.TrustOwnServers = *cmp.Or(d.TrustOwnServers, &set.TrustOwnServers)
+	if set.TrustOwnServers {
+		err = r.records.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return feature.OwnServers.Require(s) })
+	}
+	return set, err
+}
+
+// baseOf returns the ruleset from which a definition without a list of types takes what it leaves out:
+// the stored one or, for a new ruleset, the built-in reversible one.
+func (r *Rulesets) baseOf(ctx context.Context, tenantID, policyID string) (base *Ruleset, err error) {
+	stored, _, err := r.Get(ctx, storage.Read{}, tenantID, policyID)
+	if err == nil {
+		return &stored.Ruleset, nil
+	}
+	if !fault.Is(err, fault.NotFound) {
+		return nil, err
+	}
+
+	err = r.records.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) error {
+		rules, err := r.builtInReversible(s)
+		base = &rules.source
+		return err
+	})
+	return base, err
 }
 
 // Manage moves a ruleset to another set: see tenancy.Records.Manage.

@@ -47,7 +47,7 @@ func by(tenantID string) tenancy.Actor {
 
 func (h *world) mustPut(tb testing.TB, set policy.Ruleset) (created bool) {
 	tb.Helper()
-	_, created, _, err := h.sets.Put(tb.Context(), by("tnt_a"), set)
+	_, created, _, err := h.sets.Put(tb.Context(), by("tnt_a"), policy.Definition{Ruleset: set})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -114,12 +114,12 @@ func TestRulesets_Refuses(t *testing.T) {
 		"ruleset.deny[0].direction": {ID: "pol_x", Deny: []policy.Expression{{Name: "a", Pattern: `x`, Direction: "up"}}},
 		"ruleset.redact":            {ID: "pol_x", Redact: make([]string, 100)},
 	} {
-		_, _, _, err := h.sets.Put(t.Context(), by("tnt_a"), set)
+		_, _, _, err := h.sets.Put(t.Context(), by("tnt_a"), policy.Definition{Ruleset: set})
 		if !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] != field {
 			t.Errorf("%s: %v", field, err)
 		}
 	}
-	if _, _, _, err := h.sets.Put(t.Context(), by("tnt_a"), policy.Default()); !fault.Is(err, fault.Conflict) {
+	if _, _, _, err := h.sets.Put(t.Context(), by("tnt_a"), policy.Definition{Ruleset: policy.Default()}); !fault.Is(err, fault.Conflict) {
 		t.Errorf("the default was changed: %v", err)
 	}
 	if _, err := h.sets.Delete(t.Context(), by("tnt_a"), policy.DefaultID); !fault.Is(err, fault.Conflict) {
@@ -146,7 +146,7 @@ func TestRulesets_List(t *testing.T) {
 	for i := range policy.MaxRulesets {
 		h.mustPut(t, policy.Ruleset{ID: fmt.Sprintf("po%c_%03d", 'k'+i%3, i)}) // sorts before and after pol_default
 	}
-	if _, _, _, err := h.sets.Put(t.Context(), by("tnt_a"), policy.Ruleset{ID: "pol_more"}); !fault.Is(err, fault.Conflict) {
+	if _, _, _, err := h.sets.Put(t.Context(), by("tnt_a"), policy.Definition{Ruleset: policy.Ruleset{ID: "pol_more"}}); !fault.Is(err, fault.Conflict) {
 		t.Errorf("one more: %v", err)
 	}
 	for _, limit := range []int{1, 7, want - 1, want, want + 1} {

@@ -179,7 +179,7 @@ func wantAbsent(t *testing.T, rules *policy.Rules, text string, values []string)
 	if err != nil {
 		t.Fatal(err)
 	}
-	concealer, err := policy.NewConcealer(*rules.Ruleset(), []byte("key"), nil)
+	concealer, err := policy.NewConcealer(*rules.Ruleset(), []byte("key"), nil, true)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func TestRestore_OrdinaryMarkup(t *testing.T) {
 func TestPeerAnswers_BySchema(t *testing.T) {
 	t.Parallel()
 	placeholder, answers := concealed(t)
-	bySchema := answers.BySchema(true)
+	bySchema := answers.To(nil, true)
 
 	signature := `{"body":"Regards\nwww.example.com\n` + placeholder + `"}`
 	wantPeerText(t, answers, signature, signature)
@@ -77,7 +77,8 @@ func TestReversible_CountsUnrestored(t *testing.T) {
 	}
 
 	check("$ email_verification EMAIL_NOTIFICATION [EMAIL_ADDRESS] [REDACTED:email]", 0)
-	check("$ Use a `<style>` element.\n\n$ or $", 2)
+	check("$ Use a `<style>` element.\n\n$ or $", 0)
+	check("$ <style> p {\n\n$ or $", 2)
 	for _, text := range imageAddresses {
 		check(text, 1)
 	}
@@ -101,7 +102,7 @@ func TestPeerAnswers_OnlyLooksLikeJSON(t *testing.T) {
 	} {
 		kept := strings.ReplaceAll(text, "$", placeholder)
 		wantPeerText(t, answers, kept, kept)
-		wantPeerText(t, answers.BySchema(true), kept, kept)
+		wantPeerText(t, answers.To(nil, true), kept, kept)
 	}
 }
 
@@ -112,10 +113,10 @@ func TestPeerStream_JSONAfterProse(t *testing.T) {
 
 	for step, want := range map[string]string{"One moment.": guardedValue, "https://x.example/": placeholder} {
 		stream := policy.NewPeerStream()
-		stream.Begin(answers.BySchema(true))
+		stream.Begin(answers.To(nil, true))
 		stream.Push(step, true)
 
-		stream.Begin(answers.BySchema(true))
+		stream.Begin(answers.To(nil, true))
 		if got := stream.Push(`{"a":"www.example.com\n`+placeholder+`"}`, true); !strings.Contains(got, want) {
 			t.Errorf("after %q: got %s, want %s in it", step, got, want)
 		}

@@ -34,12 +34,14 @@ type markedText struct {
 	rules   *compiled
 	pending strings.Builder // what guard hasn't got yet
 	guard   urlGuard
+	changed bool // the rules have written a mark
 }
 
 func (m *markedText) admits(before, value string) bool {
 	p := pass{rules: m.rules}
 	m.guard.feed(p.text(m.pending.String(), noPath))
 	m.pending.Reset()
+	m.changed = m.changed || len(p.redactions) > 0
 	return m.guard.admits(before, value)
 }
 
@@ -70,25 +72,30 @@ func (g *urlGuard) admits(before, value string) bool {
 	return ahead.written.admits(value) && ahead.decoded.admits(value)
 }
 
+// changedByRules reports whether the reader gets another text than the guard has seen up to its last admits.
+func (g *urlGuard) changedByRules() bool { return g.marked != nil && g.marked.changed }
+
+func (g *urlGuard) inAddress() bool { return g.written.inAddress() || g.decoded.inAddress() }
+
+// inMarkup reports whether the present address is one of Markdown or HTML.
+func (g *urlGuard) inMarkup() bool { return g.inAddress() && !g.written.bare && !g.decoded.bare }
+
 // idle reports whether no address is open, or about to begin.
 func (g *urlGuard) idle() bool { return g.escapeLen == 0 && g.written.idle() && g.decoded.idle() }
 
-// feedValue is feed for a restored value, whose dots don't make it a host.
+// feedValue is feed for a restored value, whose dots don't make it a host, and whose at sign begins no
+// rule of a style sheet.
 func (g *urlGuard) feedValue(value string) {
-	if g == nil {
-		return
-	}
-
+	written, decoded := g.written.html.rules, g.decoded.html.rules
 	g.feed(value)
+
 	g.written.dotted = false
 	g.decoded.dotted = false
+	g.written.html.rules = written
+	g.decoded.html.rules = decoded
 }
 
 func (g *urlGuard) feed(text string) {
-	if g == nil {
-		return
-	}
-
 	if g.marked != nil {
 		g.marked.pending.WriteString(text)
 	}
@@ -218,9 +225,7 @@ func (t *urlTracker) admits(value string) bool {
 }
 
 func (t *urlTracker) feed(c byte) {
-	if 'A' <= c && c <= 'Z' {
-		c += 'a' - 'A'
-	}
+	c = lowerByte(c)
 
 	was := t.inAddress()
 	t.markdown.feed(t, c)

@@ -7,6 +7,7 @@ type htmlURLs struct {
 	awaited      bool // such a value begins with the next word
 	anchor       bool // the only open tag is <a>, whose href needs a click
 	style        bool // in a style element
+	rules        bool // that element has something that may begin a rule, without which nothing is fetched
 	styleName    bool // the last byte has completed "<style", which may be the beginning of another name
 	embeds       bool // an open tag is that of an element which fetches its src or data
 }
@@ -18,11 +19,11 @@ func (s *quotedSpan) open() bool { return s.unquoted || s.double || s.single }
 
 func (h *htmlURLs) inTag() bool { return h.tag.open() }
 
-func (h *htmlURLs) inAddress() bool { return h.awaited || h.style || h.address.open() }
+func (h *htmlURLs) inAddress() bool { return h.awaited || h.rules || h.address.open() }
 
 // feed takes the next byte, which t doesn't have yet.
 func (h *htmlURLs) feed(t *urlTracker, c byte) {
-	if h.inAddress() {
+	if h.style || h.inAddress() {
 		h.continueAddress(t, c)
 	}
 	if h.inTag() {
@@ -30,6 +31,10 @@ func (h *htmlURLs) feed(t *urlTracker, c byte) {
 		h.continueTag(t, c)
 		h.embeds = h.embeds && h.inTag()
 	}
+
+	// An escape of CSS or an entity of SVG may stand for either of the first two.
+	beginsRule := c == '{' || c == '@' || c == '\\' || c == '&'
+	h.rules = h.style && (h.rules || beginsRule)
 
 	if t.recent.last() == '<' && is(c, cLetter) {
 		h.anchor = c == 'a' && !h.inTag()

@@ -77,6 +77,7 @@ type tag struct {
 	Name       string    `json:"name"` // the same, at older servers alone
 	Digest     string    `json:"digest"`
 	ModifiedAt time.Time `json:"modified_at"`
+	RemoteHost string    `json:"remote_host"` // set if the server passes the model's calls on
 }
 
 func (p *Provider) tags(ctx context.Context) ([]tag, error) {
@@ -111,6 +112,7 @@ func (p *Provider) Models(ctx context.Context) ([]model.Info, error) {
 			d := p.describe(ctx, t)
 			described[i] = d
 			list[i] = model.Info{Model: t.Model, OwnedBy: "ollama", Capabilities: d.capabilities(t.Model), ContextWindowTokens: d.context, UnsupportedInputs: d.unsupported()}
+			list[i].Local = t.RemoteHost == ""
 			if !t.ModifiedAt.IsZero() {
 				list[i].Created = t.ModifiedAt.Unix()
 			}
