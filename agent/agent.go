@@ -145,6 +145,8 @@ type Tool struct {
 	Server string `json:"server,omitempty"`
 	// Paths has, for an operation of a REST API, the path templates that the API has for its method.
 	Paths []string `json:"-"`
+	// Writes is set for an operation of a REST API whose method may change something, even if it is idempotent.
+	Writes bool `json:"-"`
 	// BoundNames has all names that a REST operation's tool binds, also those that the operation lacks.
 	BoundNames []string `json:"-"`
 	// InheritsRule says that AutoApprove is the rule of the whole server, and wasn't written for this tool.

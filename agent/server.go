@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -68,6 +69,7 @@ func (t *Tool) Offered() []Tool {
 		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
 		if op, ok := operations[o.Name]; ok {
 			one.Idempotent, one.Paths = one.Idempotent || op.safe(), paths[op.Method]
+			one.Writes = !op.safe() && op.Method != http.MethodPost // many searches are sent by POST
 			one.BoundNames = t.Bind.Names()
 			members["operations"], _ = json.Marshal([]operation{op}) // strings always encode
 		}

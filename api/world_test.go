@@ -296,7 +296,7 @@ func (w *world) furnish() {
 	w.must(err)
 	_, _, _, err = w.memory.Put(w.t.Context(), by, memory.Write{Namespace: "notes", Key: "k", Value: json.RawMessage(`"a note"`)})
 	w.must(err)
-	_, _, _, err = w.sets.Put(w.t.Context(), by, policy.Ruleset{ID: "pol_a"})
+	_, _, _, err = w.sets.Put(w.t.Context(), by, policy.Definition{Ruleset: policy.Ruleset{ID: "pol_a"}})
 	w.must(err)
 	_, _, _, err = w.routes.Put(w.t.Context(), by, placement.Definition{Route: placement.Route{
 		ID: "rte_a", Match: placement.Match{AgentID: "agt_far"}, Targets: []placement.Target{{Organization: "globex"}},

@@ -26,7 +26,7 @@ func TestConnectedEmbedder_RulesChangedAt(t *testing.T) {
 		return tenant
 	}
 
-	if _, _, _, err := n.w.rulesets.Put(t.Context(), seeder(), policy.Ruleset{ID: "pol_open"}); err != nil {
+	if _, _, _, err := n.w.rulesets.Put(t.Context(), seeder(), policy.Definition{Ruleset: policy.Ruleset{ID: "pol_open"}}); err != nil {
 		t.Fatal(err)
 	}
 	setDefault("pol_open")

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
@@ -86,9 +85,9 @@ func (p *Plan) answerOf(text string, files json.RawMessage) (answer *payload.Out
 	case tool.EncodedLen(string(value))+len(value)+len(files) > MaxOutput: // the output has text and value
 		return nil, "It is too long."
 	}
-	err := p.CheckInput(&agent.Tool{InputSchema: p.OutputSchema}, value)
+	err := p.checkAnswer(p.OutputSchema, value)
 	if err == nil && p.SecondSchema != nil {
-		err = p.CheckInput(&agent.Tool{InputSchema: p.SecondSchema}, value)
+		err = p.checkAnswer(p.SecondSchema, value)
 	}
 	if err != nil {
 		mismatch, found := errors.AsType[*fault.SchemaError](err)

@@ -102,7 +102,7 @@ func (s *State) foldClientCalls(body *payload.ModelCompleted) {
 	}
 	answer := &payload.Output{Type: "text", Text: body.Output.Message.Content, Truncated: body.Truncated}
 	for _, c := range s.calls {
-		if c.Unfit == "" {
+		if c.Unfit == "" && !clientActsOn(*c.ToolCall) {
 			callID := history.ClientCallID(s.plan.Client.RunID, len(answer.ToolCalls))
 			answer.ToolCalls = append(answer.ToolCalls, payload.ClientCall{ID: callID, Name: string(c.Name), Arguments: c.Arguments})
 		}
@@ -122,7 +122,7 @@ func (s *State) firstCallID(out *payload.ModelOutput) string {
 	switch {
 	case len(c.Tools) == 0 || len(out.ToolCalls) == 0:
 		return ""
-	case out.ToolCalls[0].Unfit != "", slices.ContainsFunc(out.ToolCalls, isAgents):
+	case out.ToolCalls[0].Unfit != "", slices.ContainsFunc(out.ToolCalls, clientActsOn), slices.ContainsFunc(out.ToolCalls, isAgents):
 		return out.ToolCalls[0].CallID
 	}
 	return history.ClientCallID(c.RunID, 0)

@@ -1,9 +1,12 @@
 package loop
 
 import (
+	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
@@ -13,59 +16,86 @@ import (
 )
 
 // A tool that got a mark or a placeholder as an argument would act on the wrong value, and the run
-// would complete. So such a call is refused, unless the call is repeatable.
+// would complete. So such a call is refused.
 
-// checkStandIns returns the reason for refusing a call that has a stand-in as a whole value, or nil.
+// checkStandIns returns the reason for refusing a call that has a stand-in instead of a value, or nil.
 func (s *State) checkStandIns(c *toolCall) error {
-	if c.ToolID == tool.Ask || c.ToolID == tool.Wait {
+	// A person may have written the arguments, and then policy hasn't seen them.
+	kept := cmp.Or(c.Placeholder, policy.PlaceholderIn(c.Arguments))
+	if kept != nil && s.actsOn(c, kept) {
+		return s.errPlaceholder(kept)
+	}
+
+	if c.ToolID == tool.Ask || c.ToolID == tool.Wait || !s.hasMark(c) || s.plan.Repeatable(s.allowed(c.ToolID), c.Arguments) {
 		return nil
 	}
 
-	found := s.findStandIn(c)
-	if found == policy.NoStandIn || s.plan.Repeatable(s.allowed(c.ToolID), c.Arguments) {
-		return nil
-	}
-
-	message := "The call was not made, because an argument is a redaction mark instead of a value. " +
-		"The agent needs a reversible ruleset, such as " + policy.ReversibleID + ", to pass redacted values to tools."
-	switch {
-	case s.plan.ForPartner:
-		message = "The agent could not call a tool. " + payload.RedactedArgumentAdvice
-	case found == policy.Placeholder:
-		message = "The call was not made, because an argument is a placeholder whose value can't be restored. " +
-			"Copy a placeholder exactly as you received it, or ask for the value."
-	}
-	return fault.New(fault.PolicyBlocked, "%s", message).With("reason", payload.ReasonRedactedArgument)
+	return s.errStandIn("", "The call was not made, because an argument is a redaction mark instead of a value. "+
+		"The agent needs a reversible ruleset, such as "+policy.ReversibleID+", to pass redacted values to tools.")
 }
 
-// findStandIn returns policy.Mark or policy.Placeholder if a value in the call's arguments is one.
-// A changed form counts only if the model has read something that the form can be a copy of.
-func (s *State) findStandIn(c *toolCall) policy.StandIn {
+// actsOn reports whether a call's tool would take the placeholders in its arguments for values.
+func (s *State) actsOn(c *toolCall, kept *model.KeptPlaceholder) bool {
+	switch t := s.allowed(c.ToolID); {
+	case t.ID == tool.Ask, t.ID == tool.Wait, t.ID == tool.Echo:
+		return false
+	case t.Kind == agent.KindAgent, t.Card != nil, s.plan.OnlyCall != nil: // an agent works with a text as a model does
+		return kept.Whole && !s.plan.Repeatable(t, c.Arguments)
+	default:
+		return kept.Whole || !s.onlyReads(t, c)
+	}
+}
+
+// clientActsOn reports whether a call of the client's tool has a placeholder that nobody will restore.
+func clientActsOn(c payload.ToolCall) bool { return c.Placeholder != nil && !c.Placeholder.Given }
+
+// onlyReads reports whether a call changes nothing, as far as its tool's definition says.
+func (s *State) onlyReads(t *agent.Tool, c *toolCall) bool {
+	return s.plan.Repeatable(t, c.Arguments) && t.ID != tool.KVPut && !t.Writes
+}
+
+func (s *State) errPlaceholder(kept *model.KeptPlaceholder) error {
+	if kept.Given {
+		return s.errStandIn(kept.Type, "The call was not made, because an argument has a placeholder, and this agent "+
+			"wasn't given the value. Ask for the value.")
+	}
+
+	return s.errStandIn(kept.Type, "The call was not made, because an argument has a placeholder whose value can't be "+
+		"restored. Copy a placeholder exactly as you received it, or ask for the value.")
+}
+
+// errStandIn returns the error of a refused call. typ is the value's built-in type, or "".
+func (s *State) errStandIn(typ, message string) error {
+	if s.plan.ForPartner {
+		message = "The agent could not call a tool. " + payload.RedactedArgumentAdvice(typ)
+	}
+
+	err := fault.New(fault.PolicyBlocked, "%s", message).With("reason", payload.ReasonRedactedArgument)
+	if typ != "" {
+		err = err.With(payload.DetailRedactedType, typ)
+	}
+	return err
+}
+
+// hasMark reports whether a value in the call's arguments is a mark. One without a type counts only if the
+// model has read a mark.
+func (s *State) hasMark(c *toolCall) bool {
 	for token := range rawjson.Tokens(c.Arguments) {
 		if token.Kind != '"' || token.Name {
 			continue
 		}
 
-		value := rawjson.TextOrRaw(c.Arguments[token.From:token.To])
-		switch found := policy.StandInOf(value); found {
-		case policy.Mark, policy.Placeholder:
-			return found
-		case policy.UntypedMark:
-			if s.marked || s.hasRead(policy.MarkPrefix) {
-				return policy.Mark
-			}
-		case policy.BarePlaceholder:
-			if s.hasRead("[" + strings.TrimSpace(value) + "]") {
-				return policy.Placeholder
-			}
+		isMark, typed := policy.IsMark(rawjson.TextOrRaw(c.Arguments[token.From:token.To]))
+		if typed || (isMark && s.hasReadMark()) {
+			return true
 		}
 	}
-	return policy.NoStandIn
+	return false
 }
 
-// hasRead reports whether one of the run's messages contains text.
-func (s *State) hasRead(text string) bool {
-	return slices.ContainsFunc(s.messages, func(m model.Message) bool { return strings.Contains(m.Content, text) })
+func (s *State) hasReadMark() bool {
+	hasMark := func(m model.Message) bool { return strings.Contains(m.Content, policy.MarkPrefix) }
+	return s.marked || slices.ContainsFunc(s.messages, hasMark)
 }
 
 // hasMarks reports whether policy has written marks into a model call.
@@ -79,3 +109,15 @@ func hasMarks(o *payload.PolicyOutcome) bool {
 func (s *State) endsForPartner(e *payload.Error) bool {
 	return s.plan.ForPartner && e.Details["reason"] == payload.ReasonRedactedArgument
 }
+
+// checkAnswer checks an answer against a schema. If the run's caller has sent placeholders, a string that
+// has one needn't meet its constraints: the caller checks them with the value.
+func (p *Plan) checkAnswer(schema, answer json.RawMessage) error {
+	err := p.CheckInput(&agent.Tool{InputSchema: schema}, answer)
+	if err == nil || !p.SentPlaceholders || policy.PlaceholderIn(answer) == nil {
+		return err
+	}
+	return p.CheckInput(&agent.Tool{InputSchema: policy.AdmitPlaceholders(schema)}, answer)
+}
+
+func mayHavePlaceholder(text string) bool { return policy.MayHavePlaceholder([]byte(text)) }

@@ -333,6 +333,9 @@ func (s *State) output(m *model.Message, cut bool) (*payload.ModelOutput, bool) 
 		if w.Arguments, w.Unfit = arguments(wanted.Arguments, room); cut && (w.Unfit == notJSON || i == len(m.ToolCalls)-1) {
 			w.Arguments, w.Unfit = json.RawMessage("{}"), cutOff
 		}
+		if w.Unfit == "" {
+			w.Placeholder = wanted.Placeholder
+		}
 		room -= listRestored(&w, wanted.Restored, room-len(w.Arguments))
 		room -= len(w.Arguments)
 		out.ToolCalls = append(out.ToolCalls, w)

@@ -7,6 +7,7 @@ package payload
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -168,6 +169,8 @@ type ToolCall struct {
 	Unfit string `json:"unfit,omitempty"`
 	// Restored lists the values that policy has restored in Arguments.
 	Restored []model.Restored `json:"restored,omitempty"`
+	// Placeholder is set if Arguments still have a placeholder.
+	Placeholder *model.KeptPlaceholder `json:"placeholder,omitempty"`
 }
 
 // ToolCallRequested is the payload of tool.call.requested. It is written before the tool is called.
@@ -370,9 +373,30 @@ const ReasonNotSetUp = "not_set_up"
 // argument is a redaction mark or a placeholder.
 const ReasonRedactedArgument = "redacted_argument"
 
-// RedactedArgumentAdvice tells a buyer what to do about ReasonRedactedArgument.
-const RedactedArgumentAdvice = "The tool needs a value that was redacted. To send the values, use the offer or set the route " +
-	"with --no-redact. If the route doesn't redact, the seller's ruleset has hidden the value."
+// DetailRedactedType is the detail of such an error that has the value's built-in type, if that is known.
+const DetailRedactedType = "redacted_type"
+
+// RedactedArgumentAdvice tells a buyer what to do about ReasonRedactedArgument. typ may be "".
+func RedactedArgumentAdvice(typ string) string {
+	value := "a value"
+	if typ != "" {
+		value += " of the type " + typ
+	}
+
+	return "The tool needs " + value + ", which was redacted. To send it, use the offer or set the route with --ruleset, " +
+		"and name a ruleset whose list \"redact\" lacks that type; --no-redact would send all types. " +
+		"If the route sends the value already, the seller's ruleset has hidden it."
+}
+
+// RedactedType returns the error's DetailRedactedType. A supplier may have written it, so it must be a short word.
+func (e *Error) RedactedType() string {
+	const longest = len("secret")
+	typ, _ := e.Details[DetailRedactedType].(string)
+	if len(typ) > longest || strings.Trim(typ, "abcdefghijklmnopqrstuvwxyz") != "" {
+		return ""
+	}
+	return typ
+}
 
 // LacksSetup reports whether the error says that the agent's model or ruleset doesn't exist.
 func (e *Error) LacksSetup() bool {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 )
 
@@ -32,6 +33,9 @@ type Forwarding struct {
 	// Redact is the id of the ruleset for the targets that name none. Redaction is how the last offer was redacted.
 	Redact    string     `json:"redact,omitempty"`
 	Redaction *Redaction `json:"redaction,omitempty"`
+	// ParentValues are the values for the placeholders that a calling agent has put into the input. A target
+	// gets those that its ruleset doesn't hide.
+	ParentValues []model.Restored `json:"parent_values,omitempty"`
 	// Attempt is the fencing token between the two stores. It is incremented with each offer, and when the origin gives up a
 	// peer.
 	Attempt uint64 `json:"attempt"`

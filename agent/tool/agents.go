@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/model/policy"
 )
 
 // AgentConfig is the config of a tool of kind agent.
@@ -85,6 +86,10 @@ func AgentInput(input json.RawMessage) string {
 // the member "text" of an object.
 func (s *Set) InputValue(schema json.RawMessage, text string) (json.RawMessage, error) {
 	const what, against = "The input", "the agent's input_schema"
+	if policy.MayHavePlaceholder([]byte(text)) { // in place of values that only the caller can check
+		schema = policy.AdmitPlaceholders(schema)
+	}
+
 	var misfit error
 	if raw := json.RawMessage(text); json.Valid(raw) {
 		if misfit = s.schemas.check(schema, raw, what, against); misfit == nil {

@@ -28,6 +28,9 @@ type GrantFields struct{ Quotas, MaxDataClassification bool }
 // GrantQuotaFields selects among the fields of GrantQuotas with the same names.
 type GrantQuotaFields struct{ MaxConcurrentRuns, Budget, MaxRunCostUSD bool }
 
+// RulesetFields selects among the fields of a Ruleset with the same names.
+type RulesetFields struct{ Reversible, TrustOwnServers bool }
+
 // RunOptionFields selects among the fields of RunOptions with the same names.
 type RunOptionFields struct{ MaxWaitMS bool }
 
@@ -43,6 +46,7 @@ type (
 	plainGrantBudget  GrantBudget
 	plainGrantQuotas  GrantQuotas
 	plainTokenBudget  TokenBudget
+	plainRuleset      Ruleset
 	plainRunOptions   RunOptions
 )
 
@@ -92,6 +96,12 @@ func (q GrantQuotas) MarshalJSON() ([]byte, error) { return encodeExplicit(plain
 func (q *GrantQuotas) UnmarshalJSON(text []byte) error {
 	return decodeExplicit(text, (*plainGrantQuotas)(q))
 }
+
+// MarshalJSON implements json.Marshaler.
+func (r Ruleset) MarshalJSON() ([]byte, error) { return encodeExplicit(plainRuleset(r)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *Ruleset) UnmarshalJSON(text []byte) error { return decodeExplicit(text, (*plainRuleset)(r)) }
 
 // MarshalJSON implements json.Marshaler.
 func (o RunOptions) MarshalJSON() ([]byte, error) { return encodeExplicit(plainRunOptions(o)) }

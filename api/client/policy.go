@@ -54,7 +54,10 @@ type Ruleset struct {
 	// ReportOnly means that nothing is changed or blocked; the reasons of an outcome say what would have been.
 	ReportOnly bool `json:"report_only,omitempty"`
 	// Reversible means that models get placeholders, which are restored in answers and tool calls.
-	Reversible bool `json:"reversible,omitempty"`
+	// TrustOwnServers lets the tenant's own model servers read most values all the same. In a put without
+	// Redact, both keep their stored values, and are true for a new ruleset, unless Explicit names them.
+	Reversible      bool `json:"reversible,omitempty"`
+	TrustOwnServers bool `json:"trust_own_servers,omitempty"`
 	// Files is allow or refuse: whether models may get images and PDFs, which no rule can read. Without it, they are refused if there are deny
 	// rules.
 	Files  string `json:"files,omitempty"`
@@ -67,6 +70,8 @@ type Ruleset struct {
 	// The times are nil for the built-in rulesets that every tenant has.
 	CreatedAt *time.Time `json:"created_at,omitempty"`
 	UpdatedAt *time.Time `json:"updated_at,omitempty"`
+	// Explicit names the fields whose zero value is sent. Reading a ruleset sets it.
+	Explicit RulesetFields `json:"-"`
 }
 
 // Exception is a text that is left alone, or an expression in RE2's syntax for such texts.

@@ -63,8 +63,7 @@ func (d *deltaRelay) interrupt() {
 // follow takes note of the next event of the journal, before that is appended.
 func (d *deltaRelay) follow(fwd *outbound.Forward, next event.Type) {
 	if fwd.Values != nil && d.send != nil {
-		d.values.BySchema = len(fwd.Request.OutputSchema) > 0
-		d.values.Follow(next, fwd.Values, d.pass)
+		d.values.Follow(next, fwd.Answers.PeerAnswers, d.pass)
 	}
 
 	if next == event.ModelRequested {

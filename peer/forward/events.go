@@ -68,8 +68,15 @@ func (g *group) add(f *frame) error {
 	if at, err := time.Parse(time.RFC3339, string(v.Time)); err == nil && event.Type(v.Type) == event.RunCompleted && outbound.CompletedLate(g.it.Deadline, at, time.Now()) {
 		return errLate
 	}
+
+	restored, requested := g.it.Answers.Preview(event.Type(v.Type), v.Payload)
+	if err := g.it.Answers.Err(); err != nil {
+		return err
+	}
+	g.Hints.Requested = requested
+
 	if event.Type(v.Type) == event.RunCompleted && g.check != nil {
-		if err := g.check(g.it.Request.AnswerSchema(v.Payload), v.Payload); err != nil {
+		if err := g.check(g.it.Request.AnswerSchema(v.Payload), restored); err != nil {
 			return err
 		}
 	}
@@ -91,6 +98,11 @@ func (g *group) add(f *frame) error {
 	return nil
 }
 
+// full reports whether the group takes no more events. Hints are for the last one.
+func (g *group) full() bool {
+	return len(g.Events) >= groupEvents || g.size >= groupBytes || len(g.Hints.Requested) > 0
+}
+
 // appendFrames appends first and all frames that are queued behind it. It returns errDone after the run's final event.
 func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan frame) error {
 	it := r.run
@@ -99,7 +111,7 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 	g.Restores = it.Values != nil
 	g.deltas = &r.deltas
 	end := g.add(&first)
-	for more := true; more && end == nil && len(g.Events) < groupEvents && g.size < groupBytes; {
+	for more := true; more && end == nil && !g.full(); {
 		select {
 		case one := <-frames:
 			end = g.add(&one)
@@ -110,9 +122,15 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 	if g.final != "" {
 		r.returnTicket()
 	}
-	if err := r.fetchResults(peer, g.files); err != nil {
+
+	var err error
+	if g.Hints.Files, err = r.fetchResults(peer, g.files); err != nil {
 		return err
 	}
+	if err := it.Answers.Err(); err != nil {
+		return errors.Join(err, r.load())
+	}
+
 	if len(g.Events) > 0 {
 		g.MayReplace = g.final == event.RunFailed && it.ReplacesFailed()
 		if err := r.append(g.Relay); err != nil {

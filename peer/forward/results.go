@@ -39,34 +39,53 @@ func resultsOf(runID string, payload []byte) []file.Description {
 }
 
 // fetchResults copies the files of a run's output from its executor. The run ends here only afterwards,
-// so that whoever sees it completed, and pays for it, can download them.
-func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) error {
-	if r.f.o.Results == nil {
-		return nil
+// so that whoever sees it completed, and pays for it, can download them. It returns the files that have
+// got values, by the ids that they have at the executor.
+func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) (restored map[string]file.Description, err error) {
+	if r.f.o.Results == nil || len(files) == 0 {
+		return nil, nil
 	}
-	room := int64(file.MaxResultBytes)
+
+	room := int64(file.MaxResultBytes) // which is left for values
 	for i, d := range files {
 		if i == file.MaxResults || d.Bytes <= 0 || d.Bytes > room {
-			return &event.Rejection{Reason: event.Malformed, Detail: "an output file is empty, or the output files exceed the " +
+			return nil, &event.Rejection{Reason: event.Malformed, Detail: "an output file is empty, or the output files exceed the " +
 				"size or count limit"}
 		}
 		room -= d.Bytes
+	}
+
+	restored = make(map[string]file.Description)
+	for _, d := range files {
 		content, err := r.download(peer, &d)
 		if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusMethodNotAllowed {
 			r.log().Warn("cannot download the run's output files: the peer's AgentOS version is too old")
-			return nil
+			return nil, nil
 		} else if err != nil {
-			return err
+			return nil, err
 		}
+
 		result := file.Result{
 			TenantID: r.run.TenantID, RunID: r.run.RunID, Name: d.Name, MediaType: d.MediaType, Content: content,
 			ForPartner: r.run.Origin != "", Paid: true, Owner: r.run.Auth.Owner(),
 		}
-		if err := r.store(func() error { _, err := r.f.o.Results.SaveResult(r.ctx, result); return err }); err != nil {
+		r.run.Answers.RestoreFile(&result, d.Bytes+room)
+		room -= int64(len(result.Content)) - d.Bytes
+
+		var saved *file.Description
+		err = r.store(func() (err error) {
+			saved, err = r.f.o.Results.SaveResult(r.ctx, result)
 			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+
+		if saved.ID != d.ID || result.Name != d.Name {
+			restored[d.ID] = *saved
 		}
 	}
-	return nil
+	return restored, nil
 }
 
 func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, error) {

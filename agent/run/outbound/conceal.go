@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
@@ -39,7 +40,7 @@ func (f *Forward) loadHistory(r storage.Reader, st *state.State) error {
 	return err
 }
 
-// collectValues returns the table for an offer of the held run f to its current target.
+// collectValues returns the packed table for an offer of the held run f to its current target.
 func (s *Service) collectValues(ctx context.Context, f *Forward, rules *policy.Rules) (*placeholder.Table, error) {
 	f.Phase = run.Offered // the input is that of this target
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
@@ -51,6 +52,9 @@ func (s *Service) collectValues(ctx context.Context, f *Forward, rules *policy.R
 		if f.Values, err = placeholder.Inherit(r, st); err != nil {
 			return err
 		}
+		if f.Values.Exact, err = feature.ExactRedaction.IsOn(r); err != nil {
+			return err
+		}
 		return f.loadHistory(r, st)
 	})
 	if err != nil {
@@ -58,12 +62,12 @@ func (s *Service) collectValues(ctx context.Context, f *Forward, rules *policy.R
 	}
 
 	known := slices.Concat(f.Values.Values(), f.restoredByModels())
-	concealer, err := policy.NewConcealer(*rules.Ruleset(), f.Values.Key, known)
+	concealer, err := policy.NewConcealer(*rules.Ruleset(), f.Values.Key, known, f.Values.Exact)
 	if err != nil {
 		return nil, fmt.Errorf("run: failed to compile the route's ruleset: %w", err)
 	}
 
-	out := f.unredacted()
+	out := f.unredacted(rules)
 	if err := f.redact(out, rules, concealer); err != nil {
 		return nil, err
 	}
@@ -76,11 +80,11 @@ func (s *Service) collectValues(ctx context.Context, f *Forward, rules *policy.R
 		}
 	}
 
-	t := &placeholder.Table{Key: f.Values.Key, Offered: concealer.Values()}
+	t := &placeholder.Table{Key: f.Values.Key, Offered: concealer.Values(), Exact: f.Values.Exact}
 	if f.ResumeOf != "" { // the executor also has the answers to the source's questions
 		t.Answered = f.Values.Answered
 	}
-	return t, t.CheckSize()
+	return t.Pack()
 }
 
 // restoredByModels returns the values in the earlier answers of this cluster's own agents. Their
@@ -115,7 +119,7 @@ func (s *Service) collectFile(ctx context.Context, concealer *policy.Concealer, 
 // concealOutcome replaces the texts of a call's outcome by the placeholders of a run's table, and
 // returns the values that the table lacks.
 func concealOutcome(r *run.Resolve, rules *policy.Rules, t *placeholder.Table) (*run.Concealed, error) {
-	concealer, err := policy.NewConcealer(*rules.Ruleset(), t.Key, t.Values())
+	concealer, err := policy.NewConcealer(*rules.Ruleset(), t.Key, t.Values(), t.Exact)
 	if err != nil {
 		return nil, fmt.Errorf("run: failed to compile the route's ruleset: %w", err)
 	}
@@ -129,8 +133,8 @@ func concealOutcome(r *run.Resolve, rules *policy.Rules, t *placeholder.Table) (
 
 // restoreValues puts the values into an executor's events, and keeps the received form of those that
 // it changes. The first of them has the sequence number after+1.
-func restoreValues(tx storage.Tx, st *state.State, after uint64, events [][]byte) error {
-	restorer := placeholder.NewRestorer(tx, st)
+func restoreValues(tx storage.Tx, st *state.State, after uint64, events [][]byte, hints placeholder.Hints) error {
+	restorer := placeholder.NewRestorer(tx, st, hints)
 	if restorer == nil {
 		return nil
 	}

@@ -23,6 +23,8 @@ type Relay struct {
 	// Input is the digest of the input with which the relay has sent the run, or nil. It is stored with
 	// the first events.
 	Input *run.InputDigest `json:"input,omitempty"`
+	// Hints are for restoring values in the last event.
+	Hints placeholder.Hints `json:"hints,omitzero"`
 	// Restores says that the run was offered with placeholders, so that its events may grow.
 	Restores bool `json:"-"`
 	// MayReplace says that the last event is run.failed, and that the run's route replaces failed runs.
@@ -58,7 +60,7 @@ func (a *Relay) apply(tx storage.Tx, failure *failureArgs) (last uint64, err err
 			}
 			events[i] = restored
 		}
-		if err := restoreValues(tx, st, a.After, events); err != nil {
+		if err := restoreValues(tx, st, a.After, events, a.Hints); err != nil {
 			return err
 		}
 
@@ -283,7 +285,7 @@ func (in *ingest) run(runID string) (*ingested, error) {
 	a, err := state.ReadForwarding(in.tx, st.Keys)
 	if err == nil && a.Phase != run.Held && a.Target().PeeringID == in.by.PeeringID && (!in.by.Only || a.Target().TenantID == in.by.TheirTenant) {
 		r.st, r.fwd, r.before, r.waited = st, a, st.Status, st.Phase() == state.AwaitingCalls
-		r.restorer = placeholder.NewRestorer(in.tx, st)
+		r.restorer = placeholder.NewRestorer(in.tx, st, placeholder.Hints{})
 	}
 	return r, err
 }
@@ -339,6 +341,9 @@ func (in *ingest) add(r *ingested, sequence uint64, received []byte) (Verdict, e
 
 	before := r.restorer.Size()
 	restored, err := r.restorer.Restore(received)
+	if fault.Is(err, fault.InvalidRequest) {
+		return Verdict{Reason: event.TypeNotAllowed}, nil
+	}
 	if err != nil {
 		return Verdict{}, err
 	}

@@ -138,20 +138,26 @@ type Outbound struct {
 // Outbound returns the content to send, redacted and without the client's tools if the run's route
 // says so.
 func (f *Forward) Outbound() (*Outbound, error) {
-	out := f.unredacted()
 	if f.Redaction == nil {
-		return out, nil
+		return f.unredacted(nil), nil
 	}
 
 	rules, content, err := f.compileRedaction()
 	if err != nil {
 		return nil, err
 	}
+
+	out := f.unredacted(rules)
 	return out, f.redact(out, rules, content)
 }
 
-func (f *Forward) unredacted() *Outbound {
+// unredacted returns the content before the rules of the current target are applied. They are nil if it has none.
+func (f *Forward) unredacted(rules *policy.Rules) *Outbound {
 	out := &Outbound{Input: f.Input, Context: f.ForwardedContext(), OutputSchema: f.Request.OutputSchema}
+	if values := f.passingValues(rules); len(values) > 0 {
+		out.Input.Redact(values, f.earlierMessages())
+	}
+
 	out.Context.UserID = f.Pseudonyms.user(out.Context.UserID)
 	if f.Target().NoClientTools {
 		out.Input = withoutClientTools(out.Input)
@@ -164,7 +170,7 @@ func (f *Forward) compileRedaction() (rules *policy.Rules, content run.Redactor,
 	rules, err = policy.Compile(f.Redaction.Ruleset)
 	content = rules
 	if err == nil && f.Values != nil {
-		content, err = policy.NewConcealer(f.Redaction.Ruleset, f.Values.Key, f.Values.Offered)
+		content, err = policy.NewConcealer(f.Redaction.Ruleset, f.Values.Key, f.Values.Offered, f.Values.Exact)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("run: failed to compile the route's ruleset: %w", err)
@@ -248,15 +254,15 @@ func outboundHistory(f *Forward, history []model.Message) []model.Message {
 	if f.RulesetFor(f.Target()) == "" {
 		return history
 	}
+
+	passes := f.passes()
 	history = slices.Clone(history)
 	for i := range history {
 		m := &history[i]
-		if f.Values != nil { // the run's table has the others
-			m.Restored = slices.DeleteFunc(slices.Clone(m.Restored), func(r model.Restored) bool {
-				_, inTable := policy.ValueOf(r)
-				return inTable
-			})
-		}
+		m.Restored = slices.DeleteFunc(slices.Clone(m.Restored), func(r model.Restored) bool {
+			_, fitsTable := policy.ValueOf(r)
+			return (f.Values != nil && fitsTable) || passes(r)
+		})
 
 		if len(m.Restored) > 0 {
 			m.Content = service.WithPlaceholders(m.Content, m.Restored)

@@ -171,8 +171,13 @@ func (s *Screener) screenRun(ctx context.Context, o *outboundRules, f *Forward) 
 			earlier = append(earlier, f.history[i].Content)
 		}
 	}
+	input := f.Request.Input
+	if values := f.passingValues(o.redacting); len(values) > 0 {
+		input.Redact(values, 0)
+	}
+
 	err = cmp.Or(
-		o.check("the input", f.Request.Input.Texts(), f.Request.Input.Documents()...),
+		o.check("the input", input.Texts(), input.Documents()...),
 		o.check("an earlier turn of the conversation", earlier),
 		o.check("the run's context", described, metadata),
 		o.check("the output schema", nil, f.Request.OutputSchema),

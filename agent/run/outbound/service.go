@@ -123,6 +123,8 @@ type Forward struct {
 	Pseudonyms *Pseudonyms
 	// Values is nil unless the run is offered with placeholders.
 	Values *placeholder.Table
+	// Answers is nil unless Values is set.
+	Answers *Answers
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
 
@@ -226,6 +228,10 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 		}
 		return err
 	})
+	if f.Values != nil {
+		f.Answers = s.newAnswers(f)
+	}
+
 	if err == nil && f.Waited && !f.Ended && (f.Phase == run.Offered || f.Waits || len(f.Outcomes) > 0) {
 		if f.Auth, err = s.runs.Reauthorize(ctx, &f.Assignment); fault.Is(err, fault.Forbidden) {
 			f.Forbidden, err = fault.Of(err), nil
@@ -275,6 +281,9 @@ func (s *Service) Relay(ctx context.Context, r Relay) (last uint64, err error) {
 		part := r
 		if r.Restores {
 			part.Events = r.Events[:fitting(r.Events)]
+		}
+		if len(part.Events) < len(r.Events) {
+			part.Hints = placeholder.Hints{}
 		}
 
 		last, _, err = s.commands.relay.Do(ctx, s.store, "", part)
@@ -344,17 +353,26 @@ func (s *Service) CheckOutput(schema json.RawMessage, payload []byte) error {
 	return &event.Rejection{Reason: event.OutputSchema, Detail: detail}
 }
 
-// OutputFits is CheckOutput for a run of the tenant. It reports true if there is no such run.
+// OutputFits is CheckOutput for a run of the tenant, and a payload that doesn't have its values yet. It
+// reports true if there is no such run.
 func (s *Service) OutputFits(ctx context.Context, tenantID, runID string, payload []byte) (bool, error) {
 	var schema json.RawMessage
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
-		rec, err := state.ReadRecord(r, state.KeysOf(tenantID, runID))
+		st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
+		if err != nil {
+			return err
+		}
+		rec, err := state.ReadRecord(r, st.Keys)
 		if err != nil {
 			return err
 		}
 		req, err := rec.DecodeRequest()
-		if err == nil {
-			schema = req.AnswerSchema(payload)
+		if err != nil {
+			return err
+		}
+
+		if schema = req.AnswerSchema(payload); len(schema) > 0 {
+			payload, err = placeholder.NewRestorer(r, st, placeholder.Hints{}).Completion(payload)
 		}
 		return err
 	})

@@ -29,7 +29,7 @@ func (x *Restorer) withCount(t event.Type, body json.RawMessage) json.RawMessage
 	case event.ModelCompleted:
 		return member("policy_outcome", setCount(count("output", "message", "content")))(body)
 	}
-	return setCount(count("output", "text") + count("output", "tool_calls"))(body)
+	return setCount(count("output", "text"))(body)
 }
 
 // setCount returns the edit that gives an object the count n. It replaces the executor's own count,

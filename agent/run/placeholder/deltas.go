@@ -20,9 +20,6 @@ type Deltas struct {
 	open bool
 	last event.Delta // the latest piece of the answer
 	sent int         // bytes of the answer
-
-	// BySchema says that the run's request has an output schema.
-	BySchema bool
 }
 
 // Push passes on what can be released after a piece.
@@ -37,8 +34,8 @@ func (d *Deltas) Push(piece event.Delta, send func(event.Delta)) {
 // is held back, which could be half a placeholder.
 func (d *Deltas) Interrupt() { d.open = false }
 
-// Follow takes note of the next event of the journal, before that is appended. t is the run's table.
-func (d *Deltas) Follow(next event.Type, t *Table, send func(event.Delta)) {
+// Follow takes note of the next event of the journal, before that is appended.
+func (d *Deltas) Follow(next event.Type, answers *policy.PeerAnswers, send func(event.Delta)) {
 	if d.open && next == event.ModelCompleted {
 		d.release("", true, send)
 	}
@@ -48,7 +45,7 @@ func (d *Deltas) Follow(next event.Type, t *Table, send func(event.Delta)) {
 		return
 	}
 
-	answers := policy.NewPeerAnswers(t.Key, t.Values()).BySchema(d.BySchema).Within(state.MaxPayload)
+	answers = answers.Within(state.MaxPayload)
 	if d.joined == nil {
 		d.joined = policy.NewPeerStream()
 	} else {

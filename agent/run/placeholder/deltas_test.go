@@ -19,13 +19,13 @@ func TestDeltas(t *testing.T) {
 		opening    = "![](https://x.example/?u="
 	)
 
-	table := &placeholder.Table{Key: []byte("key")}
-	concealer, err := policy.NewConcealer(policy.Default(), table.Key, nil)
+	key := []byte("key")
+	concealer, err := policy.NewConcealer(policy.Default(), key, nil, true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	name := concealer.Redact(value)
-	table.Offered = concealer.Values()
+	answers := policy.NewPeerAnswers(key, concealer.Values())
 
 	for _, c := range []struct {
 		name         string
@@ -47,7 +47,7 @@ func TestDeltas(t *testing.T) {
 		var deltas placeholder.Deltas
 		for _, frame := range c.frames {
 			if strings.HasPrefix(frame, "agentos.") {
-				deltas.Follow(event.Type(frame), table, send)
+				deltas.Follow(event.Type(frame), answers, send)
 			} else if frame == cut {
 				deltas.Interrupt()
 			} else {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
@@ -12,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -115,11 +117,12 @@ func (j *journalValues) add(v *event.View) {
 
 	switch event.Type(v.Type) {
 	case event.ModelCompleted:
-		p := decode[payload.ModelCompleted](v, `restored"`)
+		p := decode[payload.ModelCompleted](v, `"output"`)
 		j.addRestored(p.SummaryRestored)
 		if p.Output != nil {
 			for _, c := range p.Output.ToolCalls {
 				j.addRestored(c.Restored)
+				j.addWritten(&c)
 			}
 		}
 	case event.ToolCallRequested:
@@ -129,6 +132,18 @@ func (j *journalValues) add(v *event.View) {
 	case event.ToolCallDecided, event.ToolCallAnswered, event.ToolCallCompleted:
 		if j.origin.HasPrincipal(decode[struct{ By string }](v, `"by"`).By) {
 			j.buyer.Texts = append(j.buyer.Texts, string(v.Payload))
+		}
+	}
+}
+
+// addWritten lets the buyer read the contact data that a model has written by itself in a call, as in an answer.
+func (j *journalValues) addWritten(c *payload.ToolCall) {
+	for _, value := range policy.Contacts(string(c.Arguments)) {
+		overlaps := func(r model.Restored) bool {
+			return strings.Contains(value, r.Value) || strings.Contains(r.Value, value)
+		}
+		if !slices.ContainsFunc(c.Restored, overlaps) && !strings.Contains(value, `\`) {
+			j.buyer.Contacts = append(slices.Clip(j.buyer.Contacts), value)
 		}
 	}
 }

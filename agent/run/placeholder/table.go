@@ -1,7 +1,10 @@
 package placeholder
 
 import (
+	"bytes"
+	"compress/zlib"
 	"crypto/rand"
+	"encoding/json"
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
@@ -13,8 +16,13 @@ import (
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
-// MaxTableBytes limits the values of one run, in bytes of JSON.
-const MaxTableBytes = 256 << 10
+// Limits on the values of one run, in bytes of JSON. A table is written by one store command.
+const (
+	// maxPlainBytes is the size from which a table is compressed.
+	maxPlainBytes = 256 << 10
+	// MaxTableBytes limits a compressed table.
+	MaxTableBytes = 896 << 10
+)
 
 // Table has the values whose placeholders a run's executor has got.
 type Table struct {
@@ -23,23 +31,41 @@ type Table struct {
 	// Offered are the values of the request. Answered are those that the outcomes of calls have added.
 	Offered  []policy.Value `json:"offered,omitempty"`
 	Answered []policy.Value `json:"answered,omitempty"`
+	// Exact is the option of policy.NewConcealer. It is set from feature.ExactRedaction on, and also allows
+	// Packed and restored files.
+	Exact bool `json:"exact,omitempty"`
+	// Packed is the only field of a large table's stored form. It has the others, as compressed JSON.
+	Packed []byte `json:"packed,omitempty"`
 }
 
 // Values returns all values of the table.
 func (t *Table) Values() []policy.Value { return slices.Concat(t.Offered, t.Answered) }
 
-// CheckSize returns fault.PayloadTooLarge if the table has too many values.
-func (t *Table) CheckSize() error {
-	if len(rawjson.MustMarshal(t.Values())) <= MaxTableBytes {
-		return nil
+// Pack returns the form in which the table is stored, or fault.PayloadTooLarge if it has too many values.
+func (t *Table) Pack() (*Table, error) {
+	plain := rawjson.MustMarshal(t)
+	if len(plain) <= maxPlainBytes {
+		return t, nil
 	}
 
-	return fault.New(fault.PayloadTooLarge,
-		"Nothing was sent to the other organisation: the redacted values of a run must total at most %d bytes. "+
-			"Send fewer of them, or use a route without restore_values.", MaxTableBytes)
+	var compressed bytes.Buffer
+	w := zlib.NewWriter(&compressed)
+	_, _ = w.Write(plain) // a buffer takes everything
+	_ = w.Close()
+
+	limit := MaxTableBytes
+	if !t.Exact {
+		limit = maxPlainBytes
+	} else if packed := (&Table{Packed: compressed.Bytes()}); len(rawjson.MustMarshal(packed)) <= limit {
+		return packed, nil
+	}
+
+	return nil, fault.New(fault.PayloadTooLarge,
+		"Nothing was sent to the other organisation: the redacted values of a run must take at most %d bytes to store. "+
+			"Send fewer of them, or use a route without restore_values.", limit)
 }
 
-// Save stores the table of a run.
+// Save stores the result of Pack as the table of a run.
 func (t *Table) Save(tx storage.Tx, k state.Keys) error { return jsonkv.Set(tx, k.RunKey("values"), t) }
 
 // Read returns the table of a run's present offer, or nil if that restores no values.
@@ -56,7 +82,20 @@ func Read(r storage.Reader, st *state.State) (*Table, error) {
 }
 
 func find(r storage.Reader, k state.Keys) (*Table, error) {
-	return state.FindRecord[Table](r, k.RunKey("values"))
+	t, err := state.FindRecord[Table](r, k.RunKey("values"))
+	if err != nil || t == nil || t.Packed == nil {
+		return t, err
+	}
+
+	unpacked := new(Table)
+	plain, err := zlib.NewReader(bytes.NewReader(t.Packed))
+	if err == nil {
+		err = json.NewDecoder(plain).Decode(unpacked)
+	}
+	if err != nil {
+		return nil, state.ErrDamaged("values", k, err)
+	}
+	return unpacked, nil
 }
 
 // Add appends the values of a call's outcome to a run's table.
@@ -80,10 +119,11 @@ func Add(tx storage.Tx, st *state.State, values []policy.Value) error {
 		}
 	}
 
-	if err := t.CheckSize(); err != nil {
+	packed, err := t.Pack()
+	if err != nil {
 		return err
 	}
-	return t.Save(tx, st.Keys)
+	return packed.Save(tx, st.Keys)
 }
 
 // Inherit returns the table that a run's next offer starts from: its own, that of the run which it

@@ -301,7 +301,10 @@ func (w *withholding) explain(e, out *payload.Error) {
 		out.Details["reason"], message = reason, "An answer at %s reached a reduced output limit, and was discarded."
 	case reason == payload.ReasonRedactedArgument:
 		out.Code = fault.PolicyBlocked
-		out.Details["reason"], message = reason, "The agent at %s could not call a tool. "+payload.RedactedArgumentAdvice
+		out.Details["reason"], message = reason, "The agent at %s could not call a tool. "+payload.RedactedArgumentAdvice(e.RedactedType())
+		if typ := e.RedactedType(); typ != "" {
+			out.Details[payload.DetailRedactedType] = typ
+		}
 	case reason == model.ReasonNoTools:
 		out.Details["reason"], message = reason, "The model of the agent at %s can't call tools."
 	case e.Code == fault.StepLimit:

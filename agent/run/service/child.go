@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
@@ -33,6 +34,8 @@ type Child struct {
 	Text    string `json:"-"`
 	// Restored lists the values in Text that the parent's model knows only as placeholders.
 	Restored []model.Restored `json:"-"`
+	// concealed lists the values whose placeholders have been put back into Text.
+	concealed []model.Restored
 	// Options are those of the call's tool.
 	Options ChildOptions `json:"-"`
 	// Together is how many calls of agents in the same answer may be open at a time.
@@ -86,6 +89,9 @@ func (s *Service) PrepareChild(ctx context.Context, by *run.Assignment, spanID s
 		if text, err = s.concealedInput(ctx, args, c); err == nil && text != c.Text {
 			return s.prepareConcealed(ctx, by, spanID, c, text)
 		}
+	}
+	if err == nil {
+		err = s.keepParentValues(ctx, args, c)
 	}
 	switch {
 	case err == nil:
@@ -291,16 +297,39 @@ func WithPlaceholders(text string, restored []model.Restored) string {
 // prepareConcealed prepares a child again, with another text. The values that remain in it are checked
 // again, because the child may be placed elsewhere this time.
 func (s *Service) prepareConcealed(ctx context.Context, by *run.Assignment, spanID string, c *Child, text string) error {
+	all := c.Restored
 	c.Text = text
-	c.Restored = slices.DeleteFunc(slices.Clone(c.Restored), func(r model.Restored) bool {
-		return strings.Contains(text, r.Placeholder)
-	})
+	c.Restored = nil
+
+	for _, r := range all {
+		if strings.Contains(text, r.Placeholder) {
+			c.concealed = append(c.concealed, r)
+		} else {
+			c.Restored = append(c.Restored, r)
+		}
+	}
 	return s.PrepareChild(ctx, by, spanID, c)
 }
 
+// keepParentValues stores the values of a forwarded child's placeholders with it, so that each of its
+// targets can get those that the target's own ruleset allows.
+func (s *Service) keepParentValues(ctx context.Context, a *CreateArgs, c *Child) error {
+	if a.Forwarding == nil || len(c.concealed) == 0 || s.rulesets == nil {
+		return nil
+	}
+
+	return s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		on, err := feature.ExactRedaction.IsOn(r)
+		if on {
+			a.Forwarding.ParentValues = c.concealed
+		}
+		return err
+	})
+}
+
 // concealedInput returns the text of a placed child with placeholders for the restored values that
-// it must not get. That is all of them if its route redacts. If it runs here, it is those that it
-// would pass on to a model or to tool.http.fetch.
+// it must not be stored with. That is all of them if its route redacts. If it runs here, it is those that
+// it would pass on to a model or to tool.http.fetch.
 func (s *Service) concealedInput(ctx context.Context, a *CreateArgs, c *Child) (string, error) {
 	switch {
 	case len(c.Restored) == 0, a.Forwarding != nil && !a.Forwarding.Redacts():

@@ -15,7 +15,7 @@ import (
 
 // sentRuleset is a ruleset as it is sent: with its tenant, as responses have it.
 type sentRuleset struct {
-	policy.Ruleset
+	policy.Definition
 	TenantID string `json:"tenant_id"`
 }
 
@@ -25,7 +25,7 @@ func (h Handler) Rulesets() request.Resource[sentRuleset, policy.Stored] {
 		Noun: "ruleset", Plural: "rulesets", Param: "policy_id",
 		Get: h.services.Rulesets.Get, List: h.services.Rulesets.List, Delete: h.services.Rulesets.Delete,
 		Put: func(ctx context.Context, by tenancy.Actor, set sentRuleset) (*policy.Stored, bool, uint64, error) {
-			return h.services.Rulesets.Put(ctx, by, set.Ruleset)
+			return h.services.Rulesets.Put(ctx, by, set.Definition)
 		},
 		Updated: func(v *policy.Stored) time.Time { return v.UpdatedAt },
 		Owner:   func(set *sentRuleset) (id, tenantID *string) { return &set.ID, &set.TenantID },
@@ -41,13 +41,14 @@ func (h Handler) rulesetPlanner() *request.PutPlanner[sentRuleset, policy.Stored
 		Set:       func(r *sentRuleset) string { return r.ManagedBy },
 		ManagedBy: func(r *policy.Stored) *string { return &r.ManagedBy },
 		Compare: func(r sentRuleset) (before, after *policy.Stored, err error) {
-			if err = rulesets.Check(h.Context(), h.Auth.TenantID, &r.Ruleset); err == nil {
+			set, err := rulesets.Check(h.Context(), h.Auth.TenantID, r.Definition)
+			if err == nil {
 				before, err = request.StoredOrNil(h.Call, r.ID, rulesets.Get)
 			}
 			if before != nil && before.CreatedAt.IsZero() { // built in; the tenant's own ruleset would take its place
 				before = nil
 			}
-			return before, &policy.Stored{Ruleset: r.Ruleset}, err
+			return before, &policy.Stored{Ruleset: set}, err
 		},
 	}
 }

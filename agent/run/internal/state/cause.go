@@ -145,6 +145,9 @@ func (st *State) causeForParent(r storage.Reader, body []byte) (payload.Details,
 	details := payload.Details{}
 	if failure != nil && failure.Details["reason"] == payload.ReasonRedactedArgument {
 		details["reason"] = payload.ReasonRedactedArgument
+		if typ := failure.RedactedType(); typ != "" {
+			details[payload.DetailRedactedType] = typ
+		}
 	}
 	if st.Effects == Acted {
 		details[fault.DetailActed] = true

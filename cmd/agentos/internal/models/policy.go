@@ -35,10 +35,11 @@ func policyCommand(a *cli.App) *cobra.Command {
 		rulesets.Put(a, &cobra.Command{
 			Use: "put RULESET --file FILE", Short: "Create or replace a ruleset",
 			Long: `Create or replace a ruleset, from a JSON or YAML file with its fields (redact, custom, deny, allow,
-reversible, report_only, limits). They stand at the top level or under "ruleset", as "rulesets get --output json" prints
-them. Unknown fields are rejected.
+reversible, trust_own_servers, report_only, limits). They stand at the top level or under "ruleset", as "rulesets get
+--output json" prints them. Unknown fields are rejected.
 
-Without "redact", a new ruleset hides all built-in types, and a stored one keeps its list. "redact: []" hides none.`,
+Without "redact", a new ruleset starts from pol_reversible, and a stored one keeps its list and its two switches.
+"redact: []" hides no built-in type.`,
 			Example: `  agentos rulesets put pol_mine --file policy.yaml
   echo '{"redact":["email","phone"],"deny":[{"name":"word","pattern":"(?i)secret project"}]}' | agentos rulesets put pol_mine --file -`,
 		}, func(v *client.Ruleset) { v.ID, v.TenantID, v.ManagedBy = "", "", "" }, (*client.Client).PutRuleset),
@@ -63,6 +64,7 @@ func rulesetRows(t *cli.Table, v *client.Ruleset) {
 		t.Row("mode", "report only")
 	} else if v.Reversible {
 		t.Row("mode", "reversible")
+		t.Row("trusts own servers", v.TrustOwnServers)
 	}
 	t.Row("updated", v.UpdatedAt)
 }

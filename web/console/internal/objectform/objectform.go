@@ -101,6 +101,10 @@ func Ruleset(definition json.RawMessage) form.Fields {
 			Name: "reversible", Label: "Make redaction reversible", Kind: form.Flag,
 			Hint: "The model sees placeholders, and the original values are restored in the model’s answers and tool calls.",
 		},
+		{
+			Name: "trust_own_servers", Label: "Let your own model servers read the values", Kind: form.Flag,
+			Hint: "Only with reversible redaction. Keys, tokens and the matches of custom rules stay hidden.",
+		},
 	}
 	for i, more := 0, true; more && i < maxRules; i++ {
 		rule := fmt.Sprint("deny.", i)
