@@ -4590,7 +4590,7 @@ components:
           type: object
           properties:
             as_tool: {type: string, description: The id of a tool of kind `agent` to create.}
-            no_files: {type: boolean, description: "Whether the tool withholds the calling run's files. Omitted, a tool keeps its setting, and a new one sends no files to another organisation."}
+            no_files: {type: boolean, description: "Whether the tool withholds the calling run's files. Omitted, a tool keeps its setting for the same seller, and sends no files to a new seller in another organisation."}
             history: {type: boolean, description: "The tool's calls in one run are a conversation. Left out, a tool keeps its setting, and a new one has none."}
             also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
             announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
@@ -4717,14 +4717,14 @@ components:
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
-            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Omitted, it keeps its stored value, and becomes `true` with the route's first target in another organisation."}
+            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Omitted, it keeps its stored value, and becomes `true` with the route's first target in another organisation. While it is `false`, a put that adds another organisation must name it."}
             adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes. Omitted, it keeps its stored value, and becomes `true` with the route's first peer."}
             restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Omitted, it keeps its stored value, and becomes `true` with the route's first target in another organisation."}
             on_failure: {type: string, enum: [none, avoid, replace], description: "With `avoid`, a target that fails runs is ranked after the others. `replace` also replaces a forwarded run that fails there, and needs `repeatable` in all accepted terms. Omitted, it keeps its stored value, and is `avoid` for a new route."}
             slow_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "With `on_failure`: the time after which a run counts as a failure of its target, 100 and more, or 0 for no limit. Omitted, it keeps its stored value."}
             sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Omitted, it keeps its stored value, and is `session` for a new route."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
-            redact: {type: string, description: "The id of a ruleset of the tenant, that redacts what is sent to another organisation, or empty for none. Omitted, it keeps its stored value, and a new target in another organisation gets `pol_default` if there is none."}
+            redact: {type: string, description: "The id of a ruleset of the tenant, that redacts what is sent to another organisation, or empty for none. Omitted, it keeps its stored value, and a new target in another organisation gets the ruleset of the other peers, or else `pol_default`."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}

@@ -8617,6 +8617,7 @@ components:
         queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` if the server is reached through a tool worker (a program on your machine): the name of the queue from which workers fetch the calls. The name has 1 to 128 letters, digits, `.`, `_` and `-`."}
         agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
         files: {type: boolean, nullable: true, description: "For `agent`: with `true`, the called agent gets the files of the calling run and its conversation. Default: `false`."}
+        files_within_organization: {type: boolean, nullable: true, description: "For `agent`: with `true`, another organisation gets none of those files. Default: `false`."}
         history: {type: boolean, nullable: true, description: "For `agent`: with `true`, the tool's calls within one run form one conversation, so the called agent sees the earlier calls and its answers. Default: `false`."}
         organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the called agent's run."}
         output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the called agent's answer must match. The schema may be up to 64 KiB, and doesn't count towards the size limit of `config`."}
