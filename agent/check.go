@@ -3,8 +3,10 @@ package agent
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -47,6 +49,9 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 			return err
 		}
 	}
+	if err := c.checkConfinedFiles(ctx, t); err != nil {
+		return err
+	}
 	t.Offers, t.LeftOut, t.Card, t.Server = nil, nil, nil, ""
 	if t.isREST(c.kinds) && c.offers != nil { // its tools follow from its config
 		if t.Offers, _, err = c.offers(ctx, t); err != nil {
@@ -62,6 +67,20 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 		return nil
 	}
 	return c.prepare(ctx, t)
+}
+
+// checkConfinedFiles refuses files_within_organization while a member would ignore the field.
+func (c *Catalog) checkConfinedFiles(ctx context.Context, t *Tool) error {
+	var config struct {
+		Confined bool `json:"files_within_organization"`
+	}
+	if t.Kind != KindAgent || json.Unmarshal(t.Config, &config) != nil || !config.Confined {
+		return nil
+	}
+
+	return c.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error {
+		return feature.TargetProtections.Require(s)
+	})
 }
 
 // inEffect returns a copy of a stored tool as a put would have to define it to change nothing.

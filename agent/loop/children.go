@@ -17,6 +17,7 @@ func (p *Plan) childOptions(t *agent.Tool) service.ChildOptions {
 	o := service.ChildOptions{Organization: config.Organization, OutputSchema: config.OutputSchema}
 	if config.Files {
 		o.FilesOf = append(slices.Clip(p.History), model.Message{Files: p.Files})
+		o.FilesWithinOrganization = config.FilesWithinOrganization
 	}
 	if config.History {
 		o.HistoryOf = t.ID

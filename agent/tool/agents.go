@@ -17,6 +17,8 @@ type AgentConfig struct {
 	AgentID string `json:"agent_id"`
 	// Files gives the agent the files that the calling run has.
 	Files bool `json:"files,omitempty"`
+	// FilesWithinOrganization withholds those files from a run that another organisation executes.
+	FilesWithinOrganization bool `json:"files_within_organization,omitempty"`
 	// History makes the tool's calls in one run the turns of one conversation.
 	History bool `json:"history,omitempty"`
 	// Organization, unless "", is the only one that may execute the agent.

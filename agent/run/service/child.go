@@ -83,6 +83,9 @@ func (s *Service) PrepareChild(ctx context.Context, by *run.Assignment, spanID s
 		args.setConversation(conversationID, &req)
 		args.RunID, args.Continues, args.Together = c.RunID, req.Conversation != nil, c.Together
 		err = s.placeChild(ctx, args, &auth, &req, &meta)
+		if c.Options.confineFiles(args, err, s.org) {
+			return s.PrepareChild(ctx, by, spanID, c)
+		}
 	}
 	if err == nil {
 		var text string
@@ -224,6 +227,8 @@ func (a *CreateArgs) inherit(parent *state.State, nowMS int64) {
 type ChildOptions struct {
 	// FilesOf are the parent's messages, if the child gets their files.
 	FilesOf []model.Message
+	// FilesWithinOrganization withholds those files from other organisations.
+	FilesWithinOrganization bool
 	// HistoryOf is the id of the tool, if its calls in one run are the turns of one conversation.
 	HistoryOf string
 	// Organization, unless "", is the only one that may execute the child.

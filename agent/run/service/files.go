@@ -109,6 +109,27 @@ func ErrNoFiles() error {
 		With("missing", []string{inputFiles}).With("candidates", []string{})
 }
 
+// confineFiles changes the options of a placed child whose files could leave the organisation own
+// without permission, and reports whether it has. placing is the error of the placement.
+func (o *ChildOptions) confineFiles(a *CreateArgs, placing error, own string) bool {
+	unplaced := fault.Is(placing, fault.UnsupportedCapability) // a peer may only lack the feature for files
+	mayLeave := unplaced || a.Forwarding != nil
+	if !o.FilesWithinOrganization || len(a.Files) == 0 || o.Organization == own || !mayLeave {
+		return false
+	}
+
+	if !unplaced && a.Forwarding.Target().Organization == own {
+		o.Organization = own // which also binds the fallbacks and replacements
+		return true
+	}
+
+	o.FilesOf = nil
+	if o.HistoryOf != "" {
+		o.HistoryOf += "/without-files" // earlier turns may have the files
+	}
+	return true
+}
+
 // keptByFiles says what to do if no place can take the run because of its files.
 func (a *CreateArgs) keptByFiles(err error) error {
 	told := *fault.Of(err)

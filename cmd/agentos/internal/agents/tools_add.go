@@ -46,7 +46,7 @@ operations, and keeps the names of their arguments.
 To add a plain HTTP endpoint instead, use "agentos tools put".
 
 With --agent, the tool tool.NAME calls an agent. It passes the calling run's files on to an agent of your own
-organisation. If a peer may execute the calls, it does so only with --files.`,
+organisation. A peer that executes a call gets the files only with --files.`,
 		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
   agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
   agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login
@@ -84,7 +84,7 @@ func (o *addFlags) run(a *cli.App, cmd *cobra.Command, name string) error {
 	defer o.api.sayWarnings(a)
 
 	if o.api.print {
-		v, err := o.change(cmd, nil, nil)
+		v, err := o.change(cmd, nil)
 		if err != nil {
 			return err
 		}
@@ -100,10 +100,18 @@ func (o *addFlags) run(a *cli.App, cmd *cobra.Command, name string) error {
 		}
 
 		var former *client.Tool
-		stored, err := editTool(cmd.Context(), c, toolID, func(stored *client.Tool) (*client.Tool, error) {
+		change := func(stored *client.Tool) (*client.Tool, error) {
 			former = stored
-			return o.change(cmd, c, stored)
-		})
+			return o.change(cmd, stored)
+		}
+
+		stored, err := editTool(cmd.Context(), c, toolID, change)
+		if o.kind(former) == agent.KindAgent && lacksConfinedFiles(err) {
+			a.Say("warning: %s passes on no files, because the cluster isn't fully upgraded; --files sends them, also to peers",
+				toolID)
+			o.agent.oldCluster = true
+			stored, err = editTool(cmd.Context(), c, toolID, change)
+		}
 		if o.kind(former) == kindMCP && serverFailed(err) {
 			return cli.Fail(cli.ExitUnreachable, err,
 				"check that the MCP server is running and that the nodes can reach the --mcp URL")
@@ -207,8 +215,8 @@ func checkKind(cmd *cobra.Command, kind string) error {
 	return nil
 }
 
-// change returns the tool that the flags make of stored, which may be nil. Only an agent tool needs c.
-func (o *addFlags) change(cmd *cobra.Command, c *cli.Conn, stored *client.Tool) (*client.Tool, error) {
+// change returns the tool that the flags make of stored, which may be nil.
+func (o *addFlags) change(cmd *cobra.Command, stored *client.Tool) (*client.Tool, error) {
 	v := asKind(stored, o.kind(stored))
 	if err := checkKind(cmd, v.Kind); err != nil {
 		return nil, err
@@ -228,7 +236,7 @@ func (o *addFlags) change(cmd *cobra.Command, c *cli.Conn, stored *client.Tool) 
 	var err error
 	switch v.Kind {
 	case agent.KindAgent:
-		err = o.agent.apply(cmd, c, &v)
+		err = o.agent.apply(cmd, &v)
 	case agent.KindREST:
 		err = o.api.apply(cmd, &v, stored)
 	}

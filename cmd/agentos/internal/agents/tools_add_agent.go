@@ -1,7 +1,6 @@
 package agents
 
 import (
-	"context"
 	"encoding/json"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,11 @@ type agentToolFlags struct {
 	config tool.AgentConfig
 	name   cli.AgentName // as given with --agent
 	schema string
+	// oldCluster says that the cluster can't keep files within the organisation.
+	oldCluster bool
 }
+
+const confinedFiles = "files_within_organization"
 
 func (f *agentToolFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
@@ -60,7 +63,7 @@ func (f *agentToolFlags) read(a *cli.App, cmd *cobra.Command) (err error) {
 }
 
 // apply changes the config of an agent tool. Unless a flag asks for it, files don't begin to leave this organisation.
-func (f *agentToolFlags) apply(cmd *cobra.Command, c *cli.Conn, v *client.Tool) error {
+func (f *agentToolFlags) apply(cmd *cobra.Command, v *client.Tool) error {
 	former := agentConfigOf(v)
 
 	edit.SetMember(cmd, "agent", &v.Config, "agent_id", f.name.ID)
@@ -73,22 +76,24 @@ func (f *agentToolFlags) apply(cmd *cobra.Command, c *cli.Conn, v *client.Tool) 
 	withheld := former.AgentID != "" && !former.Files
 
 	sends, withholds, err := cli.Switch(cmd, "files")
-	switch {
-	case err != nil:
-		return err
-	case sends || withholds:
-	case sameCallee || withheld:
-		return nil
-	default:
-		sends, err = staysInOrganization(cmd.Context(), c, &config)
-	}
-	if err != nil && !fault.Is(err, fault.Forbidden) { // a key that may not find out gets the safe setting
+	if err != nil {
 		return err
 	}
 
+	named := sends || withholds
+	keeps := sameCallee || withheld
+	if keeps && !named {
+		return nil
+	}
+
+	confined := !named && !f.oldCluster
 	v.Config = edit.WithMember(v.Config, "files", nil)
-	if sends {
+	v.Config = edit.WithMember(v.Config, confinedFiles, nil)
+	if sends || confined {
 		v.Config = edit.WithMember(v.Config, "files", json.RawMessage("true"))
+	}
+	if confined {
+		v.Config = edit.WithMember(v.Config, confinedFiles, json.RawMessage("true"))
 	}
 	return nil
 }
@@ -97,37 +102,10 @@ func agentConfigOf(v *client.Tool) tool.AgentConfig {
 	return tool.AgentConfigOf(&agent.Tool{Kind: v.Kind, Config: v.Config})
 }
 
-// staysInOrganization reports whether only this organisation executes the calls of an agent tool.
-func staysInOrganization(ctx context.Context, c *cli.Conn, config *tool.AgentConfig) (bool, error) {
-	me, err := c.WhoAmI(ctx)
-	if err != nil {
-		return false, err
-	}
-	if config.Organization != "" {
-		return config.Organization == me.Organization, nil
-	}
-
-	_, err = c.GetAgent(ctx, config.AgentID)
-	if fault.Is(err, fault.NotFound) { // it may be a peer's, whose route is still to come
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-
-	for route, err := range c.Routes().All(ctx) {
-		if err != nil {
-			return false, err
-		}
-		if agentID := route.Match.AgentID; agentID != "" && agentID != config.AgentID {
-			continue
-		}
-
-		for _, target := range route.Targets {
-			if !target.Local && target.Organization != me.Organization {
-				return false, nil
-			}
-		}
-	}
-	return true, nil
+// lacksConfinedFiles reports whether a node has refused files_within_organization, as one of
+// Preview 10 does, and any node until the upgrade is final.
+func lacksConfinedFiles(err error) bool {
+	unknown := fault.Is(err, fault.InvalidRequest) && fault.Of(err).Details["field"] == "tool.config."+confinedFiles
+	gated := fault.Is(err, fault.UnsupportedCapability) && fault.Of(err).Details["required_store_version"] != nil
+	return unknown || gated
 }

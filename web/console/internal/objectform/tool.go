@@ -12,7 +12,7 @@ func NewTool(kind string) string {
 	case "mcp", "worker":
 		return `{"kind":"` + kind + `","approval":"never","config":{}}`
 	case "agent":
-		return `{"kind":"agent","approval":"never","config":{"files":true}}`
+		return `{"kind":"agent","approval":"never","config":{"files":true,"files_within_organization":true}}`
 	case "search":
 		return `{"kind":"search","approval":"never","config":{"namespace":"documents"}}`
 	case "a2a":
@@ -101,6 +101,7 @@ func Tool(definition json.RawMessage) form.Fields {
 		fields = append(fields, form.Fields{
 			{Name: "config.agent_id", Label: "Agent to call", Hint: "Each tool call starts a child run of this agent.", Required: true},
 			{Name: "config.files", Label: "Pass the calling run’s files to the called agent", Kind: form.Flag},
+			{Name: "config.files_within_organization", Label: "Withhold those files from other organisations", Kind: form.Flag},
 			{Name: "config.history", Label: "Let the called agent remember earlier calls from the same run", Kind: form.Flag},
 		}...)
 	case kind == "search":
