@@ -91,8 +91,9 @@ func (n *Node) openPeers(context.Context) error {
 	f, w := &n.federation, &n.w
 	f.ledAt.Store(time.Now().UnixNano())
 	w.routes = placement.NewRoutes(placement.RoutesOptions{
-		Store: w.store, Commands: w.commands.routes, Logger: n.log.Named("routes"), IsMember: placedNodes{n}.isMember,
-		Organization: n.o.Organization,
+		Store: w.store, Commands: w.commands.routes, Logger: n.log.Named("routes"),
+		Cluster:      placement.Cluster{Organization: n.o.Organization, IsMember: placedNodes{n}.isMember},
+		StoreVersion: func() int { return n.cluster.members.Load().StoreVersion() },
 	})
 	n.down.close("routes", w.routes.Close)
 	f.tunnels = n.newTunnelServer()

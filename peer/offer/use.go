@@ -111,6 +111,7 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 
 	stored, _, index, err := c.o.Routes.Put(ctx, by, placement.Definition{
 		Route: *route, Redact: &route.Redact, NoClientTools: u.NoClientTools, RestoreValues: u.RestoreValues,
+		Inherited: true,
 	})
 	if err != nil {
 		return nil, index, err
@@ -280,10 +281,16 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 		}
 
 		added := placement.Target{Organization: e.Organization, SellerTenantID: e.sellerID}
-		if e.sellerID != "" { // the put gives any other seller its limit
-			added.MaxDataClassification = c.o.Routes.InheritedClass(&route)
+		if u.NoRedact || u.PolicyID != "" {
+			added.Redact = &u.PolicyID
 		}
 		route.Targets = append(route.Targets, added)
+
+		extended := placement.Definition{Route: route, NoClientTools: u.NoClientTools}
+		if err := c.o.Routes.Inherit(&extended, old); err != nil {
+			return nil, nil, err
+		}
+		route = extended.Route
 	}
 	t := &route.Targets[i]
 	switch {
@@ -329,9 +336,13 @@ func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, targe
 		t = &agent.Tool{ID: toolID, Kind: tool.KindAgent}
 		config.Files = e.sellerID != ""
 	}
+	if e.sellerID == "" && config.Organization != e.Organization { // the files were allowed for others
+		config.Files = false
+	}
 	if u.AsTool != "" {
 		if u.NoFiles != nil {
 			config.Files = !*u.NoFiles
+			config.FilesWithinOrganization = false
 		}
 		config.Files = config.Files && target.Pinned.Kind != agent.KindTool
 		config.History = *cmp.Or(u.History, &config.History)

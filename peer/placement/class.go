@@ -66,10 +66,10 @@ func ValidMaxClass(field, class string) error {
 // keepClasses gives each target without a limit that of the stored route for the same peer, so that a
 // client that doesn't know the field can't drop it. The highest class lifts a limit. If the put names no
 // limit at all, a new target inherits one, or it would receive all runs that the others may not.
-func keepClasses(route, old *Route, isMember MemberTest) {
+func keepClasses(route, old *Route) {
 	inherited := ""
 	if !route.LimitsClass() {
-		inherited = old.inheritedClass(isMember)
+		inherited = old.inheritedClass()
 	}
 
 	for i := range route.Targets {
@@ -79,9 +79,7 @@ func keepClasses(route, old *Route, isMember MemberTest) {
 		}
 
 		t.MaxDataClassification = old.classFor(t)
-
-		stays := slices.ContainsFunc(old.Targets, func(was Target) bool { return was.name() == t.name() })
-		if !stays {
+		if indexOf(old.Targets, t) < 0 {
 			t.MaxDataClassification = cmp.Or(t.MaxDataClassification, inherited)
 		}
 	}
@@ -109,18 +107,11 @@ func (r *Route) classFor(t *Target) (limit string) {
 	return limit
 }
 
-// MemberTest reports whether a target names a member of this cluster. A nil MemberTest knows no members.
-type MemberTest func(*Target) bool
-
-// InheritedClass returns the limit for a target that is added to a route without one: the strictest of
-// the route's targets, or "" if one of them leaves the cluster without a limit.
-func (r *Routes) InheritedClass(route *Route) string { return route.inheritedClass(r.isMember) }
-
-func (r *Route) inheritedClass(isMember MemberTest) (strictest string) {
+// inheritedClass returns the strictest limit of the route's targets, or "" if one of them has none.
+func (r *Route) inheritedClass() (strictest string) {
 	for i := range r.Targets {
 		switch t := &r.Targets[i]; {
 		case t.Local:
-		case t.MaxDataClassification == "" && isMember != nil && isMember(t):
 		case t.MaxDataClassification == "":
 			return ""
 		default:

@@ -50,7 +50,7 @@ func (c *Commands) keepOmitted(r storage.Reader, route *Route) error {
 		old = &Route{}
 	}
 
-	keepClasses(route, old, nil)
+	keepClasses(route, old)
 	return keepFailover(route, old)
 }
 

@@ -148,10 +148,18 @@ func newDecision(in *Input) *decision {
 	return d
 }
 
-// rule returns the most specific matching route, or nil.
+// rule returns the matching route that takes precedence, or nil.
 func (d *decision) rule() (best *Route) {
+	precedence := d.in.Precedence
+	if precedence == nil {
+		precedence = before
+	}
+
 	for _, r := range d.in.Routes {
-		if (best == nil || before(r, best) < 0) && r.Match.is(&d.in.Asked, d.tier) {
+		if !r.Match.is(&d.in.Asked, d.tier) {
+			continue
+		}
+		if best == nil || precedence(r, best) < 0 {
 			best = r
 		}
 	}

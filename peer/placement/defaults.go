@@ -29,6 +29,8 @@ type Definition struct {
 	NoClientTools *bool   `json:"no_client_tools,omitempty"`
 	AdoptTimeout  *bool   `json:"adopt_timeout,omitempty"`
 	RestoreValues *bool   `json:"restore_values,omitempty"`
+	// Inherited says that the caller has applied Cluster.Inherit already.
+	Inherited bool `json:"-"`
 }
 
 // UnmarshalJSON implements json.Unmarshaler. A protection that is null is off, and so is an empty class limit.
@@ -95,20 +97,14 @@ func shown[T comparable](value T, alsoOff bool) *T {
 	return &value
 }
 
-// leavesTenant reports whether a target is neither this cluster nor one of its members.
-func (r *Routes) leavesTenant(t Target) bool {
-	isMember := r.isMember != nil && r.isMember(&t)
-	return !t.Local && !isMember
-}
-
-// isForeign reports whether a target may lead to another organisation.
-func (r *Routes) isForeign(t Target) bool {
-	namesOwn := t.Organization != "" && t.Organization == r.organization
-	return r.leavesTenant(t) && !namesOwn && t.SellerTenantID == ""
-}
-
 // fillOmitted completes the normalized route of d. old is the stored route, or nil.
 func (r *Routes) fillOmitted(d *Definition, old *Route) error {
+	if !d.Inherited {
+		if err := r.Inherit(d, old); err != nil {
+			return err
+		}
+	}
+
 	route := &d.Route
 	if old == nil {
 		old = &Route{OnFailure: OnFailureAvoid, Sticky: StickySession}
@@ -117,8 +113,8 @@ func (r *Routes) fillOmitted(d *Definition, old *Route) error {
 	gains := func(is func(Target) bool) bool {
 		return slices.ContainsFunc(route.Targets, is) && !slices.ContainsFunc(old.Targets, is)
 	}
-	route.NoClientTools = given(d.NoClientTools, route.NoClientTools || old.NoClientTools || gains(r.isForeign))
-	route.RestoreValues = given(d.RestoreValues, route.RestoreValues || old.RestoreValues || gains(r.isForeign))
+	route.NoClientTools = given(d.NoClientTools, route.NoClientTools || old.NoClientTools || gains(r.IsForeign))
+	route.RestoreValues = given(d.RestoreValues, route.RestoreValues || old.RestoreValues || gains(r.IsForeign))
 	route.AdoptTimeout = given(d.AdoptTimeout, route.AdoptTimeout || old.AdoptTimeout || gains(r.leavesTenant))
 
 	if d.Redact == nil && route.Redact == "" {
@@ -137,7 +133,7 @@ func given[T any](value *T, omitted T) T {
 }
 
 // fillRulesets completes a put that names no ruleset for the route. The stored peers keep theirs, and
-// a new peer gets the route's, or else the default.
+// a new peer that has inherited none gets the route's, or else the default.
 func (r *Routes) fillRulesets(route, old *Route) {
 	route.Redact = old.Redact
 
@@ -149,11 +145,11 @@ func (r *Routes) fillRulesets(route, old *Route) {
 			continue
 		}
 
-		switch was := old.targetFor(t); {
-		case was != nil && was.Redact != nil:
-			t.Redact = was.Redact
+		switch was := indexOf(old.Targets, t); {
+		case was >= 0 && old.Targets[was].Redact != nil:
+			t.Redact = old.Targets[was].Redact
 		case route.Redact != "":
-		case was == nil && r.isForeign(*t):
+		case r.isNewPeer(t, old):
 			needsDefault = true
 		case r.leavesTenant(*t):
 			unredacted = append(unredacted, t)
@@ -168,39 +164,14 @@ func (r *Routes) fillRulesets(route, old *Route) {
 	}
 }
 
-// fillClasses is keepClasses, but a new peer without a limit gets at most the default: a higher limit
-// was chosen for other organisations.
+// fillClasses is keepClasses, but a new peer without a limit gets the default.
 func (r *Routes) fillClasses(route, old *Route) {
-	var added []*Target
 	for i := range route.Targets {
-		t := &route.Targets[i]
-		if t.MaxDataClassification == "" && r.isForeign(*t) && old.targetFor(t) == nil {
-			added = append(added, t)
+		if t := &route.Targets[i]; r.isNewPeer(t, old) {
+			t.MaxDataClassification = cmp.Or(t.MaxDataClassification, DefaultMaxClass)
 		}
 	}
-
-	keepClasses(route, old, r.isMember)
-	for _, t := range added {
-		t.MaxDataClassification = lowerClass(DefaultMaxClass, old.inheritedClass(r.isMember))
-	}
-}
-
-// targetFor returns the route's target with the name of t or, without one, another for the same peer,
-// preferably a redacted one. It returns nil if the peer is new to the route.
-func (r *Route) targetFor(t *Target) (found *Target) {
-	for i := range r.Targets {
-		was := &r.Targets[i]
-		if was.name() == t.name() {
-			return was
-		}
-
-		related := !was.Local && was.SellerTenantID == t.SellerTenantID && was.samePeer(t)
-		better := found == nil || r.RedactionOf(found) == ""
-		if related && better {
-			found = was
-		}
-	}
-	return found
+	keepClasses(route, old)
 }
 
 // unrouted reports whether the run would go to o, in another organisation, without a route. It then

@@ -19,8 +19,10 @@ type Input struct {
 	Now time.Time
 	// Routes are those of the tenant.
 	Routes []*Route
-	Here   Here
-	Peers  []Peer
+	// Precedence orders the routes that match; nil breaks every tie by id.
+	Precedence func(a, b *Route) int
+	Here       Here
+	Peers      []Peer
 	// Unmet are paired organisations none of whose nodes has ever answered. They only serve to explain.
 	Unmet []registry.Peer
 	// Circuits are those for the run's tenant and agent, by peering; "" is this cluster.

@@ -104,7 +104,7 @@ func findOverlaps(routes []*Route, members []Node, wanted func(winner, loser *Ro
 	return found
 }
 
-// tie reports whether only the routes' ids decide between them.
+// tie reports whether the routes set equally many fields.
 func (o *overlap) tie() bool { return o.winner.Match.specificity() == o.loser.Match.specificity() }
 
 // findExposures compares each remote target of the winner with the loser's targets for the same
@@ -172,9 +172,12 @@ func (o *overlap) lostProtection(actual, promised *Target) (lost []string) {
 }
 
 // warning describes the overlap to the tenant's administrator.
-func (o *overlap) warning() string {
+func (o *overlap) warning(routes *Routes) string {
 	reason := "it sets more fields"
-	if o.tie() {
+	switch {
+	case routes.byDistance(o.winner, o.loser) < 0:
+		reason = "it keeps runs closer to this cluster"
+	case o.tie():
 		reason = "its id sorts first"
 	}
 

@@ -57,9 +57,14 @@ func TestOverlapWarnings(t *testing.T) {
 		},
 		"data that was to stay here": {
 			[]string{agent + open, confidential + local},
-			crossed + " Route a sends them to globex instead of keeping them in this cluster.",
+			"Route a loses the runs with agent=x, class=confidential to route b, " +
+				"which wins because it keeps runs closer to this cluster.",
 		},
-		"the winner refuses the class":    {[]string{agent + protected, confidential + local}, crossed},
+		"an exception that leaves": {
+			[]string{agent + local, both + open},
+			narrowed + " Route b sends them to globex instead of keeping them in this cluster.",
+		},
+		"the winner refuses the class":    {[]string{agent + protected, confidential + open}, crossed},
 		"an exception that protects too":  {[]string{agent + protected, both + protected}, ""},
 		"an exception that stays here":    {[]string{agent + protected, both + local}, ""},
 		"different agents":                {[]string{agent + open, `"match":{"agent_id":"y"},` + protected}, ""},

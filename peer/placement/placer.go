@@ -156,7 +156,7 @@ func (p *Placer) Explain(ctx context.Context, a run.Placing) (*run.Placed, error
 
 // decide calls Decide with this node's information.
 func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fresh bool) (*Decision, error) {
-	in := &Input{Asked: *a, Now: time.Now(), Routes: routes, Here: Here{
+	in := &Input{Asked: *a, Now: time.Now(), Routes: routes, Precedence: p.o.Routes.precedence, Here: Here{
 		StackID: p.o.StackID, Organization: p.o.Organization, Nodes: p.o.Nodes.Nodes(), Supports: p.o.Supports,
 		LedgerStopped: p.o.LedgerStopped,
 	}}

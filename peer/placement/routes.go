@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
@@ -20,30 +21,30 @@ type RoutesOptions struct {
 	Store    storage.Store
 	Commands *Commands
 	Logger   *zap.Logger
-	IsMember MemberTest
-	// Organization is this cluster's. Targets in any other get the default protection.
-	Organization string
+	Cluster  Cluster
+	// StoreVersion returns the cluster's store version, from memory; nil means the newest.
+	StoreVersion func() int
 }
 
 // Routes manages the routes of all tenants in the store, with a copy in memory. It is safe for concurrent use.
 type Routes struct {
 	tenancy.View[Route, Route]
+	Cluster
 	store    storage.Store
 	commands *Commands
-	isMember MemberTest
 	records  tenancy.Records[Route]
 	memory   *cache.Cache[table]
 	named    atomic.Pointer[named]
 
-	organization string
+	storeVersion func() int
 }
 
 // NewRoutes returns Routes that follow the store until Close. The store need not have been started yet.
 func NewRoutes(o RoutesOptions) *Routes {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Routes{store: o.Store, commands: o.Commands, records: tenancy.Records[Route]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
-	r.isMember = o.IsMember
-	r.organization = o.Organization
+	r.Cluster = o.Cluster
+	r.storeVersion = o.StoreVersion
 	r.View = tenancy.NewView(&r.records, tenancy.Whole[Route])
 	r.memory = r.follow()
 	r.named.Store(&named{})
@@ -93,6 +94,22 @@ func (r *Routes) of(ctx context.Context, tenantID string, fresh bool) ([]*Route,
 		return err
 	})
 	return list, err
+}
+
+// precedence orders routes that match the same run: the most specific first, then the one with the
+// shortest distance, then by id. The lists in memory can't be in this order, because the members and
+// the store version change.
+func (r *Routes) precedence(a, b *Route) int {
+	return cmp.Or(r.byDistance(a, b), before(a, b))
+}
+
+// byDistance compares the distances of two equally specific routes, and returns 0 for others.
+func (r *Routes) byDistance(a, b *Route) int {
+	enabled := r.storeVersion == nil || feature.TargetProtections.In(r.storeVersion())
+	if !enabled || a.Match.specificity() != b.Match.specificity() {
+		return 0
+	}
+	return r.distance(a) - r.distance(b)
 }
 
 // scan reads a tenant's routes, the most specific first. Unreadable ones are logged and skipped, so that they don't hide the

@@ -150,7 +150,7 @@ func (p *Placer) Tier(ctx context.Context, tenantID, agentID string) string {
 }
 
 // Rule returns the most specific of the routes that matches a run with the given tier, or nil.
-func Rule(routes []*Route, a *run.Placing, tier string) *Route {
-	d := decision{in: &Input{Asked: *a, Routes: routes}, tier: tier}
+func (p *Placer) Rule(routes []*Route, a *run.Placing, tier string) *Route {
+	d := decision{in: &Input{Asked: *a, Routes: routes, Precedence: p.o.Routes.precedence}, tier: tier}
 	return d.rule()
 }

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
@@ -47,7 +48,7 @@ func (t *Target) validateOffer(at string) error {
 func (r *Routes) ForAgents(ctx context.Context, tenantID string) (map[string]*Route, error) {
 	routes, err := r.of(ctx, tenantID, true)
 	found := make(map[string]*Route)
-	for _, route := range routes {
+	for _, route := range slices.SortedFunc(slices.Values(routes), r.precedence) {
 		if m := &route.Match; m.AgentID != "" && m.specificity() == 1 && found[m.AgentID] == nil {
 			found[m.AgentID] = route
 		}

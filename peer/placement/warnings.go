@@ -29,13 +29,16 @@ func (p *Placer) OverlapWarnings(ctx context.Context, tenantID string, given ...
 	}
 	others := slices.DeleteFunc(slices.Clone(stored), func(r *Route) bool { return isGiven[r.ID] })
 
-	overlaps := findOverlaps(sorted(append(others, given...)), p.o.Nodes.Nodes(), func(winner, loser *Route) bool {
+	all := append(others, given...)
+	slices.SortFunc(all, p.o.Routes.precedence)
+
+	overlaps := findOverlaps(all, p.o.Nodes.Nodes(), func(winner, loser *Route) bool {
 		return isGiven[winner.ID] || isGiven[loser.ID]
 	})
 	slices.SortStableFunc(overlaps, func(a, b overlap) int { return order(len(a.exposures) > 0, len(b.exposures) > 0) })
 
 	for i := range min(len(overlaps), maxOverlaps) {
-		warnings = append(warnings, overlaps[i].warning())
+		warnings = append(warnings, overlaps[i].warning(p.o.Routes))
 	}
 	if len(overlaps) > maxOverlaps {
 		warnings = append(warnings, fmt.Sprintf("Only %d of %d overlaps are shown.", maxOverlaps, len(overlaps)))

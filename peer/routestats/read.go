@@ -182,7 +182,7 @@ func (s *sampler) routeOf(ctx context.Context, tenantID string, r *query.PlacedR
 		s.tiers[r.AgentID] = s.placer.Tier(ctx, tenantID, r.AgentID)
 	}
 
-	if rule := placement.Rule(s.routes, asked, s.tiers[r.AgentID]); rule != nil {
+	if rule := s.placer.Rule(s.routes, asked, s.tiers[r.AgentID]); rule != nil {
 		return rule.ID, nil
 	}
 	return "", nil

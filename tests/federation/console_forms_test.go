@@ -20,6 +20,16 @@ var (
 // Like a browser, it sends what the form has preselected, except for the entered values. It returns the next page.
 func submitConsoleForm(t *testing.T, tenant *harness.Tenant, path, containing string, entered url.Values) string {
 	t.Helper()
+	a := tryConsoleForm(t, tenant, path, containing, entered)
+	if a.Status >= 400 {
+		t.Fatalf("%s: got %d %s, want the form accepted", path, a.Status, a.Body)
+	}
+	return string(a.Body)
+}
+
+// tryConsoleForm is submitConsoleForm for a form that may be refused.
+func tryConsoleForm(t *testing.T, tenant *harness.Tenant, path, containing string, entered url.Values) harness.Answer {
+	t.Helper()
 	browser := tenant.As("")
 	cookie := "none=0"
 	post := func(path string, form url.Values) harness.Answer {
@@ -41,15 +51,11 @@ func submitConsoleForm(t *testing.T, tenant *harness.Tenant, path, containing st
 		}
 
 		action, _, _ := strings.Cut(path, "?")
-		a := post(action, values)
-		if a.Status >= 400 {
-			t.Fatalf("%s: got %d %s, want the form accepted", path, a.Status, a.Body)
-		}
-		return string(a.Body)
+		return post(action, values)
 	}
 
 	t.Fatalf("%s: got %s, want a form with %q", path, page, containing)
-	return ""
+	return harness.Answer{}
 }
 
 // preselectedValues returns what a browser sends for a form that nobody has edited.

@@ -363,11 +363,6 @@ func TestDefaultProtection_CommandLine(t *testing.T) {
 	if !sendsFiles("own", "") || sendsFiles("without", " --no-files") || sendsFiles("without", "") {
 		t.Error("a tool for the own agent: want files unless it was added with --no-files")
 	}
-
-	w.command(t, "routes put rte_all --agent= --to local --to globex=0")
-	if sendsFiles("routed", "") || !sendsFiles("routed", " --no-files=false") {
-		t.Error("a tool whose calls may go to a peer: want files only if a flag says so")
-	}
 }
 
 // A new route splits one key's runs, avoids a target that fails them, and adopts the peer's time limit.

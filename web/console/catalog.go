@@ -157,7 +157,7 @@ func (q *request) prepareUse(v *entryView) error {
 		return err
 	}
 	v.Shown = string(shown)
-	v.Use = &client.OfferUse{PolicyID: defaultRuleset, MaxDataClassification: "internal"}
+	v.Use = new(client.OfferUse)
 	v.Rulesets = []client.Ruleset{{ID: defaultRuleset}}
 	for _, r := range rulesets {
 		if r.ID != defaultRuleset {

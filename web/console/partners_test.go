@@ -60,11 +60,11 @@ func TestCatalog_Use(t *testing.T) {
 	}
 }
 
-// The form proposes the class internal, or the route's own limit.
+// The form proposes the route's own limit, and leaves that of a new seller to the node.
 func TestCatalog_MaxClass(t *testing.T) {
 	const used = `,"route_id":"rte_x"`
 	for name, c := range map[string]struct{ route, limit, want string }{
-		"new": {"", "", "internal"}, "without a limit": {used, "restricted", "restricted"}, "with a limit": {used, "public", "public"},
+		"new": {"", "", ""}, "without a limit": {used, "restricted", "restricted"}, "with a limit": {used, "public", "public"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			target := `{"organization":"globex","max_data_classification":"` + c.limit + `"}`
@@ -78,8 +78,8 @@ func TestCatalog_MaxClass(t *testing.T) {
 			page := b.page(address)
 			contains(t, page, `name="max_class"`, `value="`+c.want+`" selected`)
 			shown := html.UnescapeString(regexp.MustCompile(`name="shown" value="([^"]+)"`).FindStringSubmatch(page)[1])
-			b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}, "max_class": {c.want}})
-			if want := `"max_data_classification":"` + c.want + `"`; len(api.asked) != 1 || !strings.Contains(api.asked[0], want) {
+			b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}, "max_class": {"confidential"}})
+			if want := `"max_data_classification":"confidential"`; len(api.asked) != 1 || !strings.Contains(api.asked[0], want) {
 				t.Errorf("got the requests %q, want one with %s", api.asked, want)
 			}
 		})

@@ -37,7 +37,7 @@ type Change struct {
 var ErrAcceptedOffers = errors.New("the route has accepted offers, which apply only to its present agent")
 
 // Apply returns a copy of a route with the change. nodes are the known nodes, which tell the members
-// of the cluster from peers. The error is ErrAcceptedOffers or an *UndecidedError.
+// of the cluster from peers. The error is ErrAcceptedOffers or a *placement.UndecidedError.
 func (c *Change) Apply(stored *client.Route, nodes []client.KnownPeer) (*client.Route, error) {
 	otherAgent := c.AgentID != nil && *c.AgentID != stored.Match.AgentID
 	if otherAgent && slices.ContainsFunc(stored.Targets, hasOffer) {

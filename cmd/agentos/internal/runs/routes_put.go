@@ -6,7 +6,6 @@ import (
 	"errors"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -64,7 +63,7 @@ stays keeps its accepted offer, ruleset and class limit, and its weight unless y
 target's weight, or adds a known peer or local. A target of weight 0 is only a fallback.
 
 A new peer gets the ruleset of the others, or else pol_default, and the class limit internal, or their stricter one. If
-they have different rulesets, the command changes nothing and names the flag that you must add.
+they have different rulesets or get the client's tools, the command changes nothing and names the flag to add.
 
 --ruleset and --max-class apply to every target, also to one with a setting of its own. --label and --capability add to
 the match. The agent of a route with accepted offers can't be changed. --on-failure none also ends --slow-after.`,
@@ -205,18 +204,5 @@ func applyChange(change *routeedit.Change, stored *client.Route, nodes []client.
 		return nil, cli.WithHint(cli.UsageError("--agent can't be changed: %w", err),
 			"to buy another agent: agentos offers use ORGANISATION/AGENT")
 	}
-
-	undecided, refused := errors.AsType[*routeedit.UndecidedError](err)
-	if !refused {
-		return edited, err
-	}
-
-	var flags []string
-	if undecided.Ruleset {
-		flags = append(flags, `--ruleset (such as pol_default, or "" for none)`)
-	}
-	if undecided.MaxClass {
-		flags = append(flags, "--max-class (such as internal, or restricted for no limit)")
-	}
-	return nil, cli.UsageError("nothing was changed: %w; decide for all targets with %s", err, strings.Join(flags, " and "))
+	return edited, err
 }

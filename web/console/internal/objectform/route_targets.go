@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/client/routeedit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/web/console/internal/form"
 )
 
@@ -113,6 +113,10 @@ func newTargetFields() form.Fields {
 			Name: newTarget + ".redact", Label: "Redaction ruleset for the new target", Placeholder: inherited,
 			Options: form.Options("pol_default"), Half: true, Advanced: true,
 		},
+		{
+			Name: newTarget + ".client_tools", Label: "Let the new target call the tools of chat applications too",
+			Kind: form.Flag, Advanced: true, Hint: "Select this option if the route sends such tools to its other peers.",
+		},
 	}
 }
 
@@ -120,7 +124,8 @@ func newTargetFields() form.Fields {
 type targetEdits struct {
 	Removed []string `json:"removed_targets"`
 	Added   struct {
-		Name string `json:"name"`
+		Name        string `json:"name"`
+		ClientTools bool   `json:"client_tools"`
 		client.RouteTarget
 	} `json:"new_target"`
 }
@@ -156,6 +161,11 @@ func SettleRoute(shown, edited json.RawMessage, nodes func() []client.KnownPeer)
 		return edited, fault.Invalid("targets", "Weights and durations must be whole numbers.")
 	}
 
+	withheldTools := string(form.Get(shown, "no_client_tools")) == "true"
+	if edits.Added.ClientTools || route.NoClientTools != withheldTools {
+		change.NoClientTools = &route.NoClientTools
+	}
+
 	var known []client.KnownPeer
 	if retargets {
 		wanted, err := edits.wanted(route.Targets)
@@ -174,6 +184,9 @@ func SettleRoute(shown, edited json.RawMessage, nodes func() []client.KnownPeer)
 
 	if edits.Added.Name != "" {
 		edited = omitUnchangedOff(shown, edited)
+	}
+	if change.NoClientTools != nil {
+		edited = form.Set(edited, "no_client_tools", rawjson.MustMarshal(route.NoClientTools))
 	}
 	return form.Set(edited, "targets", rawjson.MustMarshal(changed.Targets)), nil
 }
@@ -224,24 +237,23 @@ func (e *targetEdits) wanted(targets []client.RouteTarget) (wanted []client.Rout
 
 // refusal turns an error of routeedit into one about the field that resolves it.
 func refusal(err error, adds bool) error {
-	undecided, ok := errors.AsType[*routeedit.UndecidedError](err)
+	undecided, ok := errors.AsType[*placement.UndecidedError](err)
 	if !ok {
 		return err
 	}
 
-	var choices []string
-	field := newTarget + ".redact"
-	if undecided.Ruleset {
-		choices = append(choices, "the ruleset")
-	}
-	if undecided.MaxClass {
-		choices = append(choices, "the highest data class")
-		field = newTarget + ".max_data_classification"
+	field := newTarget + "." + undecided.Setting
+	remedy := "Choose the ruleset for that target."
+	switch undecided.Setting {
+	case placement.SettingMaxClass:
+		remedy = "Choose the highest data class for that target."
+	case placement.SettingClientTools:
+		field = newTarget + ".client_tools"
+		remedy = "Allow the tools for the new target too, or withhold them from all peers."
 	}
 	if !adds {
 		field = removedTargets
 	}
 
-	return fault.Invalid(field, "Nothing was saved, because %s. Choose %s for that target.",
-		undecided.Reason, strings.Join(choices, " and "))
+	return fault.Invalid(field, "Nothing was saved, because %s. %s", undecided.Reason, remedy)
 }

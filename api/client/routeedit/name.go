@@ -57,41 +57,9 @@ func names(wanted, target client.RouteTarget) bool {
 	return samePlace && sameSeller
 }
 
-// overlap reports whether two targets that aren't local may lead to the same node.
-func overlap(a, b client.RouteTarget) bool {
-	compatible := func(x, y string) bool { return x == "" || y == "" || x == y }
-	return a.SellerTenantID == b.SellerTenantID &&
-		compatible(a.Organization, b.Organization) && compatible(a.StackID, b.StackID)
-}
-
-// staysHere reports whether a target is this cluster or one of its members.
-func staysHere(target client.RouteTarget, nodes []client.KnownPeer) bool {
-	return target.Local || slices.ContainsFunc(nodes, func(node client.KnownPeer) bool {
-		sameOrganization := target.Organization == "" || target.Organization == node.Organization
-		return node.Source == "member" && node.StackID == target.StackID && sameOrganization
-	})
-}
-
-// StaysInOrganization reports whether a target is this cluster, one of its members, or their
-// organisation.
-func StaysInOrganization(target client.RouteTarget, nodes []client.KnownPeer) bool {
-	return staysHere(target, nodes) || slices.ContainsFunc(nodes, func(node client.KnownPeer) bool {
-		return node.Source == "member" && target.Organization != "" && node.Organization == target.Organization
-	})
-}
-
 func hasOffer(target client.RouteTarget) bool { return target.Terms != nil }
 
 // RulesetOf returns the ruleset that applies to one of a route's targets, or "" for none.
 func RulesetOf(route *client.Route, target client.RouteTarget) string {
 	return *cmp.Or(target.Redact, &route.Redact)
-}
-
-// highestClass is the limit that lets all data pass.
-const highestClass = "restricted"
-
-// stricter reports whether the class limit a lets less data pass than b. "" is no limit.
-func stricter(a, b string) bool {
-	rising := []string{"public", "internal", "confidential", highestClass}
-	return slices.Index(rising, cmp.Or(a, highestClass)) < slices.Index(rising, cmp.Or(b, highestClass))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/client/routeedit"
+	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
@@ -86,7 +87,7 @@ func randomTargets(t *testing.T, r *rand.Rand, most int) (targets []client.Route
 }
 
 func randomRoute(t *testing.T, r *rand.Rand) *client.Route {
-	route := &client.Route{Redact: pick(r, "", "pol_a"), Targets: randomTargets(t, r, 4)}
+	route := &client.Route{Redact: pick(r, "", "pol_a"), Targets: randomTargets(t, r, 4), NoClientTools: true}
 	for i := range route.Targets {
 		if route.Targets[i].Local {
 			continue
@@ -118,7 +119,7 @@ func TestApply_NeverLessProtected(t *testing.T) {
 			}
 
 			changed, err := change.Apply(route, members())
-			if undecided, ok := errors.AsType[*routeedit.UndecidedError](err); ok && (undecided.Ruleset || undecided.MaxClass) {
+			if _, undecided := errors.AsType[*placement.UndecidedError](err); undecided {
 				continue
 			}
 			if err != nil {
@@ -187,26 +188,27 @@ func TestApply_NewTarget(t *testing.T) {
 		},
 		{
 			"different rulesets", `{"redact":"pol_b","targets":[{"organization":"hooli","redact":"pol_a"},` + limited + `]}`, "initech",
-			"ruleset",
+			"redact",
 		},
 		{"no peer yet", `{"targets":[{"local":true}]}`, "initech", `{"organization":"initech"}`},
 		{
 			"a higher limit than the default", `{"targets":[{"organization":"globex","max_data_classification":"confidential"}]}`,
 			"initech", `{"organization":"initech"}`,
 		},
-		{"a member needs nothing", `{"targets":[{"local":true}]}`, "node:m1", `{"stack_id":"m1"}`},
+		{"a member needs nothing", `{"targets":[{"local":true}]}`, "node:m1", `{"stack_id":"m1","max_data_classification":"restricted"}`},
 	} {
 		var route client.Route
 		if err := json.Unmarshal([]byte(c.route), &route); err != nil {
 			t.Fatal(err)
 		}
 
+		route.NoClientTools = true
 		change := routeedit.Change{Weights: []client.RouteTarget{target(t, c.added)}}
 		changed, err := change.Apply(&route, members())
 
 		got := ""
-		if undecided, ok := errors.AsType[*routeedit.UndecidedError](err); ok {
-			got = map[bool]string{true: "ruleset"}[undecided.Ruleset] + map[bool]string{true: "class"}[undecided.MaxClass]
+		if undecided, ok := errors.AsType[*placement.UndecidedError](err); ok {
+			got = undecided.Setting
 		} else {
 			got = encoded(changed.Targets[len(changed.Targets)-1])
 		}
