@@ -227,7 +227,7 @@ func staysWithSteps(t *testing.T, p *providers) {
 	if callID == "" {
 		t.Fatalf("no call of the client's tool: %s", first.Body)
 	}
-	p.use(t, "initech", agentID, also)
+	p.use(t, "initech", agentID, also+`,"no_client_tools":false`)
 	p.lead(t, agentID, "--to globex=0 --to initech")
 	next := ask(fmt.Sprintf(`%s,{"role":"assistant","tool_calls":[{"id":%[2]q,"type":"function","function":{"name":"mine","arguments":"{}"}}]},`+
 		`{"role":"tool","tool_call_id":%[2]q,"content":"ok"}`, task, callID))

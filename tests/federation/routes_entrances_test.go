@@ -110,7 +110,7 @@ func routeOwner(t *testing.T, binary string) (*harness.Cluster, *harness.Tenant)
 	cluster.AwaitVoters(t, 1)
 
 	tenant := harness.NewTenant(t, cluster.Admin(t, 0), nil)
-	tenant.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_strict", `{"ruleset":{"custom":[{"name":"id","pattern":"ID-[0-9]+"}]}}`)
+	tenant.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_strict", `{"ruleset":{"custom":[{"name":"id","pattern":"ID-[0-9]{6}"}]}}`)
 	return cluster, tenant
 }
 
