@@ -62,6 +62,7 @@ paths:
           in: query
           description: An ended run of this agent whose work the new run does again. That run gets `retried_by`.
           schema: {$ref: "../common.yaml#/components/schemas/Id"}
+        - $ref: "#/components/parameters/ConfirmRepeat"
         - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
         - $ref: "../common.yaml#/components/parameters/Prefer"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
@@ -493,6 +494,7 @@ paths:
         - apiKey: []
       x-agentos-scope: runs:create
       parameters:
+        - $ref: "#/components/parameters/ConfirmRepeat"
         - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
         - $ref: "../common.yaml#/components/parameters/Prefer"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
@@ -6771,6 +6773,11 @@ components:
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
       example: agt_sample_echo_v1
+    ConfirmRepeat:
+      name: confirm_repeat
+      in: query
+      description: Whether a retry or a resumed run may repeat an effect. Unless it is true, such a request gets 409 with the reason `repeats_effect`.
+      schema: {type: boolean}
     RunId:
       name: run_id
       in: path
@@ -8355,7 +8362,7 @@ components:
             temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             timezone: {type: string, description: "An IANA time zone, such as `Europe/Berlin`. If it is set, the current date in this zone is appended to the instructions."}
-            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], description: "Which runs share a memory, the key-value store that the built-in tools `tool.kv.get` and `tool.kv.put` read and write. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, without which a run can't use the memory. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: the runs of all the tenant's agents that have this setting. Left out: a run with a `context.user_id` writes to that user's memory, and reads there and then in the tenant's; other runs use the tenant's."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], description: "Which runs share a memory, the key-value store that the built-in tools `tool.kv.get` and `tool.kv.put` read and write. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, without which a run can't use the memory. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: the runs of all the tenant's agents that have this setting. Left out: a run with a `context.user_id` writes to that user's memory, and reads there and then in the tenant's. Without one, the user is the person whose key has created the run. Runs of services, schedules and triggers use the tenant's memory."}
             summarize_context: {type: boolean, description: "When a run's messages no longer fit the model's context window, the node trims older messages. With `true`, the model summarises the trimmed part. Each summary counts towards the run's `max_steps`. Default: `false`."}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
@@ -8402,7 +8409,7 @@ components:
         temperature: {type: number, minimum: 0, maximum: 2}
         reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max]}
         timezone: {type: string, description: The time zone in which its model is told the date.}
-        memory_owner: {type: string, enum: [run, user, agent, partner, tenant], description: "Whose memory the built-in tools of its runs use. Left out: that of a run's user, or else the tenant's."}
+        memory_owner: {type: string, enum: [run, user, agent, partner, tenant], description: "Whose memory the built-in tools of its runs use. Left out: that of a run's user or of the person who created it, or else the tenant's."}
         summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
@@ -8926,7 +8933,7 @@ components:
         when: {type: object, nullable: true, additionalProperties: true, description: "A JSON Schema that the body must match, with the restrictions of `auto_approve`."}
         conversation: {type: string, maxLength: 256, description: A JSON pointer. Events with the same value there share a conversation., example: /issue/id}
         max_per_hour: {type: integer, minimum: 0, maximum: 100000, default: 60, description: How many runs each node starts in any hour. 0 means the default.}
-        retry_failed: {type: boolean, default: false, description: "Lets an event that is recognised only by its body start a new run if it is repeated after its run has failed, unless that run was resumed, retried, cancelled or rejected."}
+        retry_failed: {type: boolean, default: false, description: "Lets an event that is recognised only by its body start a new run if it is repeated after its run has failed, unless that run may have acted, or was resumed, retried, cancelled or rejected."}
     ScheduleTrigger:
       type: object
       properties:
