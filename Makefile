@@ -234,9 +234,9 @@ models:
 	python3 -m venv --clear $(LISTS)
 	$(LISTS)/bin/pip install --quiet --no-deps --no-compile -r model/known/reduce/requirements.txt
 	$(LISTS)/bin/pip install --quiet -c model/known/reduce/requirements.txt --no-warn-conflicts genai-prices
-	$(LISTS)/bin/python model/known/reduce/export.py $(DAY) $(LISTS) model/known/testdata/agreed.json
+	$(LISTS)/bin/python model/known/reduce/export.py $(DAY) $(LISTS) model/known/testdata/agreed.json model/known/testdata/disputed.json
 	$(GO) run ./model/known/reduce -litellm $(LISTS)/litellm.json -genai $(LISTS)/genai.json -date $(DAY)
-	$(GO) test ./model/known
+	$(GO) test ./model/known ./model/backend
 
 # Adds what is new to the released contracts and lists, unless that took something back that was promised.
 release-contract:

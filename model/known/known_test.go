@@ -28,7 +28,7 @@ func TestKnown(t *testing.T) {
 		{"openai", "anthropic/claude-sonnet-4.5", 200_000, 64_000, 3},
 		{"azure", "gpt-4o", 128_000, 16_384, 2.5},
 		{"anthropic", "claude-sonnet-4-5-20250929", 200_000, 64_000, 3},
-		{"gemini", "models/gemini-2.5-pro", 1_048_576, 65_536, 1.25},
+		{"gemini", "models/gemini-2.5-pro", 1_048_576, 65_536, 1.5},
 		{"gemini", "gemini-3.1-pro", 1_048_576, 65_536, 2},
 		{"mistral", "mistral-medium-2099", 262_144, 0, 1.5},
 		{"openrouter", "x-ai/grok-3", 131_072, 0, 3},
@@ -132,6 +132,19 @@ func TestKnown_NoStaleRows(t *testing.T) {
 		}
 		if got, _ := prices.Cost(kind, name, model.Usage{InputTokens: 300_000, OutputTokens: 1000}); got != want {
 			t.Errorf("%s: got %d nano-dollars, want %d", id, got, want)
+		}
+	}
+}
+
+// TestPrice_Dated checks that a price whose start date has passed wins over an undated one. LiteLLM still
+// has the introductory price of gemini-3.7-flash.
+func TestPrice_Dated(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"gemini-flash-latest", "gemini-3.8-flash", "gemini-3.7-flash"} {
+		p, _ := known.Price("gemini", name)
+		got := [3]int64{p.InputNUSD, p.CachedInputNUSD, p.OutputNUSD}
+		if want := [3]int64{1_500_000_000, 150_000_000, 7_500_000_000}; got != want {
+			t.Errorf("%s: got %v nano-dollars per million tokens, want %v", name, got, want)
 		}
 	}
 }

@@ -1,9 +1,10 @@
 """Exports the installed public lists for "make models".
 
-usage: export.py DAY DIRECTORY AGREED
+usage: export.py DAY DIRECTORY AGREED DISPUTED
 
 It writes litellm.json and genai.json into DIRECTORY, for the command reduce. AGREED gets the prices on
 which both lists agree on DAY, as genai-prices itself looks them up, for the tests of package known.
+DISPUTED gets the prices on which they disagree, for the tests of package backend.
 """
 
 import dataclasses
@@ -73,10 +74,35 @@ def agreed_rates(entry, prices):
     return rates
 
 
-def agreed(litellm, when):
-    """Returns the rates of the models on whose input and output prices the lists agree, by kind/model."""
+def disputed_rates(entry, prices):
+    """Returns the two rates of each price that differs by more than the rounding to a cent."""
+    rates = {}
+    for name, (litellm_name, genai_name) in RATES.items():
+        per_token = entry.get(litellm_name)
+        per_million = vars(prices).get(genai_name)
+        if per_token is None or per_million is None:
+            continue
+
+        both = [round(per_token * 1e6, 6), float(getattr(per_million, "base", per_million))]
+        if round(abs(both[0] - both[1]), 6) > 0.005:
+            rates[name] = both
+    return rates
+
+
+def prices_same_place(kind, name, model):
+    """Says whether genai-prices has a price for the place where a model computes.
+
+    At Bedrock it has one for the geographic profiles of commercial regions, and one for all other names.
+    """
+    is_geographic = name.split(".")[0] in ("us", "eu", "apac", "jp", "au", "ca", "sa", "in")
+    is_regional = model.id.startswith("regional.")
+    return kind != "bedrock" or is_geographic == is_regional and not name.startswith("us-gov.")
+
+
+def compare(litellm, when):
+    """Returns the rates on which the lists agree, and those of served models on which they don't, by kind/model."""
     by_id = {provider.id: provider for provider in providers}
-    models = {}
+    models, disputed = {}, {}
     for written, entry in litellm.items():
         service = entry.get("litellm_provider")
         if service not in SERVICES or entry.get("mode") not in ("chat", "responses", "embedding"):
@@ -94,10 +120,15 @@ def agreed(litellm, when):
         rates = agreed_rates(entry, model.get_prices(when))
         if rates.get("input") and ("output" in rates or entry["mode"] == "embedding"):
             models[kind + "/" + name] = rates
-    return models
+
+        rates = disputed_rates(entry, model.get_prices(when))
+        is_served = entry.get("deprecation_date", "9999") > when.date().isoformat()
+        if rates and is_served and prices_same_place(kind, name, model):
+            disputed[kind + "/" + name] = rates
+    return models, disputed
 
 
-def main(day, directory, agreed_path):
+def main(day, directory, agreed_path, disputed_path):
     package = importlib.metadata.distribution("litellm")
     text = package.locate_file("litellm/model_prices_and_context_window_backup.json").read_text()
     pathlib.Path(directory, "litellm.json").write_text(text)
@@ -105,9 +136,10 @@ def main(day, directory, agreed_path):
     listed = [{"id": provider.id, "models": provider.models} for provider in providers]
     pathlib.Path(directory, "genai.json").write_text(json.dumps(listed, default=plain))
 
-    models = agreed(json.loads(text), datetime.datetime.fromisoformat(day + "T02:00:00+00:00"))
-    lines = [f"{json.dumps(name)}: {json.dumps(rates)}" for name, rates in sorted(models.items())]
-    pathlib.Path(agreed_path).write_text("{\n" + ",\n".join(lines) + "\n}\n")
+    results = compare(json.loads(text), datetime.datetime.fromisoformat(day + "T02:00:00+00:00"))
+    for path, models in zip((agreed_path, disputed_path), results):
+        lines = [f"{json.dumps(name)}: {json.dumps(rates)}" for name, rates in sorted(models.items())]
+        pathlib.Path(path).write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
 
 if __name__ == "__main__":

@@ -83,8 +83,9 @@ func (r *genaiRate) above(tokens int64) *float64 {
 	return &price
 }
 
-// request returns the prices that hold on a day. Of prices by the time of day, the list has the full one last.
-func (m *genaiModel) request(day time.Time) (r meter.ModelPriceRequest, err error) {
+// request returns the prices that hold on a day, and whether they have a start date. Of prices by the time
+// of day, the list has the full one last.
+func (m *genaiModel) request(day time.Time) (r meter.ModelPriceRequest, isDated bool, err error) {
 	var all []struct {
 		Constraint struct {
 			Start string `json:"start_date"`
@@ -96,12 +97,13 @@ func (m *genaiModel) request(day time.Time) (r meter.ModelPriceRequest, err erro
 		raw = fmt.Appendf(nil, `[{"prices":%s}]`, raw)
 	}
 	if err := json.Unmarshal(raw, &all); err != nil {
-		return r, fmt.Errorf("%s: %w", m.ID, err)
+		return r, false, fmt.Errorf("%s: %w", m.ID, err)
 	}
 	var p genaiPrices
 	for _, dated := range all {
 		if dated.Constraint.Start <= day.Format(time.DateOnly) {
 			p = dated.Prices
+			isDated = dated.Constraint.Start != ""
 		}
 	}
 	if p.Input != nil && p.Write != nil && p.Write.Base < p.Input.Base { // only the storage, which comes on top
@@ -115,7 +117,7 @@ func (m *genaiModel) request(day time.Time) (r meter.ModelPriceRequest, err erro
 			r.Long = append(r.Long, meter.LongPriceRequest{AboveTokens: t.Start, Rates: rates(t.Start)})
 		}
 	}
-	return r, nil
+	return r, isDated, nil
 }
 
 // genaiKinds returns the kinds of backends by the list's names of providers. Its lists for other
@@ -168,6 +170,7 @@ func isVersioned(name string) bool {
 type genaiPrice struct {
 	*meter.Price
 	context int64 // 0 if LiteLLM's is to be trusted more
+	isDated bool  // the price has a start date, which has passed
 }
 
 // latest returns what the list says of the model with the key k. The lists disagree about the
@@ -196,14 +199,17 @@ func (l list) addGenAI(raw []byte, day time.Time) error {
 			if kind == "" || !m.wanted(kind) {
 				continue
 			}
-			request, err := m.request(day)
+			request, isDated, err := m.request(day)
 			if err != nil {
 				return err
 			}
-			if request.Input == nil || request.Output == nil && !strings.Contains(m.ID, "embed") {
+			if strings.Contains(m.ID, "embed") {
+				request.Output = cmp.Or(request.Output, new(0.0))
+			}
+			if request.Input == nil || request.Output == nil {
 				continue
 			}
-			price := &genaiPrice{}
+			price := &genaiPrice{isDated: isDated}
 			if kind == "anthropic" || kind == "bedrock" { // an entry of OpenAI also stands for variants with less context
 				price.context = m.Context
 			}
@@ -226,7 +232,7 @@ func (l list) addGenAI(raw []byte, day time.Time) error {
 			continue
 		}
 
-		m.update(p.Price)
+		m.update(p.Price, p.isDated)
 		if m.Context > 0 && p.context >= 2*m.Context { // a smaller difference is the output, which LiteLLM leaves out
 			m.Context = p.context
 		}

@@ -41,9 +41,9 @@ func (l list) add(name string, context int64, price *meter.Price) *named {
 	return m
 }
 
-// update takes the price p of genai-prices if the model has none, or if p only adds the prices of the
-// cache or of long inputs.
-func (m *named) update(p *meter.Price) {
+// update takes the price p of genai-prices if the model has none, if p is another one with a start date,
+// or if p only adds the prices of the cache or of long inputs. LiteLLM's prices have no dates.
+func (m *named) update(p *meter.Price, isDated bool) {
 	old := m.Price
 	if old == nil {
 		m.Price = p
@@ -51,6 +51,9 @@ func (m *named) update(p *meter.Price) {
 	}
 
 	same := old.InputNUSD == p.InputNUSD && old.OutputNUSD == p.OutputNUSD
+	if !same && isDated {
+		m.Price = p
+	}
 	if !same || len(old.Long) > 0 {
 		return
 	}

@@ -165,7 +165,10 @@ func (e *entry) capabilities() (list []string, ok bool) {
 func priceOf(name string, p meter.ModelPriceRequest, day time.Time) (*meter.Price, error) {
 	one := 1.0
 	request := meter.PriceRequest{Models: map[string]meter.ModelPriceRequest{name: p}, Default: &meter.ModelPriceRequest{Rates: meter.Rates{Input: &one, Output: &one}}}
-	list, _, err := request.List()
+	list, skipped, err := request.List()
+	if len(skipped.Unpriced) > 0 {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
