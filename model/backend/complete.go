@@ -20,7 +20,8 @@ func (b *Backends) rank(r *Record, listed []model.Info) ranking {
 	known := b.o.Known
 	list := slices.Clone(listed)
 	add := func(name string, capabilities []string) {
-		if !slices.ContainsFunc(list, func(m model.Info) bool { return m.Named(name) }) {
+		mustWait := listed == nil && r.leavesGeography(name) // without a list, it would serve the automatic tiers
+		if !mustWait && !slices.ContainsFunc(list, func(m model.Info) bool { return m.Named(name) }) {
 			list = append(list, model.Info{ID: r.Name + "/" + name, Backend: r.Name, Model: name, Capabilities: capabilities})
 		}
 	}

@@ -184,6 +184,11 @@ func (b *Backends) ask(ctx context.Context, rec *Record) (models []model.Info, w
 	if err != nil {
 		return nil, nil, explain(rec, err)
 	}
+
+	if name := b.rank(rec, models).onlyAbroad(model.OpChat); name != "" {
+		warnings = append(warnings, fmt.Sprintf("All chat models may compute outside the geography of the backend's region, so "+
+			"none is chosen automatically. To allow one, run 'agentos models tier TIER %s/%s'.", rec.Name, name))
+	}
 	return models, append(warnings, warningsOf(rec, b.completer(rec)(models))...), nil
 }
 

@@ -53,6 +53,10 @@ func (b *Backends) firstAfterPut(rec, old *Record, listed []model.Info) []First 
 	kept.First = old.First
 	ranked.record = &kept
 
+	if rec.leavesGeography(old.firstChatModel()) {
+		return firstOf(ranked.bestFirst())
+	}
+
 	models := ranked.automaticFirst()
 	if name := ranked.delisted(); name != "" && listed != nil { // its price goes on limiting its successor's
 		models = slices.Concat([]model.Info{{Model: name, Capabilities: []string{model.OpChat}}}, models)

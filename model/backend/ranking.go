@@ -21,7 +21,7 @@ func preferred(kind string) []string {
 	case "gemini":
 		return []string{"gemini-flash-latest", "gemini-3.8-flash", "gemini-3.5-flash", "gemini-3-flash-preview", "gemini-2.5-flash"}
 	case "mistral":
-		return []string{"mistral-medium-latest", "mistral-small-latest", "mistral-large-latest"}
+		return []string{"mistral-medium-latest", "mistral-small-latest"}
 	case "deepseek":
 		return []string{"deepseek-flash", "deepseek-v4-flash", "deepseek-v4-pro"}
 	case "xai":
@@ -34,6 +34,11 @@ func preferred(kind string) []string {
 		return []string{"GLM-5.3-Flash", "DeepSeek-V4.1-Flash", "gpt-oss-120b", "Llama-3.3-70B-Instruct-Turbo"}
 	}
 	return formerlyPreferred(kind)
+}
+
+// preferredEmbedders returns the embedding models that a new backend gets before others, best first.
+func preferredEmbedders() []string {
+	return []string{"text-embedding-3-small", "gemini-embedding-001", "mistral-embed", "amazon.titan-embed-text-v2:0"}
 }
 
 // formerlyPreferred returns the parts of names by which releases up to Preview 8 have chosen, best first.
@@ -71,12 +76,6 @@ var specialised = regexp.MustCompile(`(?i)(^|[^a-z])(audio|image|realtime|live|t
 // earlyClaude matches the models that Anthropic retired so long ago that the public lists have no date.
 var earlyClaude = regexp.MustCompile(`^claude-(instant|2|3)\b`)
 
-// followsList reports whether a kind's automatic model gives way to one of its family that is listed
-// before it. These services list their newest models first, or have only what the operator has deployed.
-func followsList(kind string) bool {
-	return isOwnServer(kind) || slices.Contains([]string{"anthropic", "bedrock", "azure"}, kind)
-}
-
 // ranking chooses among the models of a backend.
 type ranking struct {
 	record *Record
@@ -104,19 +103,37 @@ func (r ranking) expired(m model.Info) bool {
 	return m.Shutdown <= r.today
 }
 
-// chatModels returns the models that can chat, by their ranks, and otherwise in the server's order.
-func (r ranking) chatModels(rank func(model.Info) int) []model.Info {
+// eligible reports whether the node may choose a model for an operation by itself.
+func (r ranking) eligible(m model.Info, operation string) bool {
+	return slices.Contains(m.Capabilities, operation) && !r.record.leavesGeography(m.Model)
+}
+
+// sorted returns the models that are eligible for an operation by their ranks, and those of one rank by
+// their names. Models that are unranked keep the server's order.
+func (r ranking) sorted(operation string, rank func(model.Info) int, unranked func(model.Info) bool) []model.Info {
 	ranks := make(map[string]int, len(r.list))
 	var list []model.Info
 	for _, m := range r.list {
-		if slices.Contains(m.Capabilities, model.OpChat) {
+		if r.eligible(m, operation) {
 			ranks[m.Model] = rank(m)
 			list = append(list, m)
 		}
 	}
 
-	slices.SortStableFunc(list, func(a, b model.Info) int { return cmp.Compare(ranks[a.Model], ranks[b.Model]) })
+	slices.SortStableFunc(list, func(a, b model.Info) int {
+		if order := cmp.Compare(ranks[a.Model], ranks[b.Model]); order != 0 || unranked(a) {
+			return order
+		}
+		return compareNames(a.Model, b.Model)
+	})
 	return list
+}
+
+// listIsOperators reports whether the operator decides the order of the server's list. That of a
+// provider means nothing.
+func (r ranking) listIsOperators() bool {
+	isCompatible := r.record.Kind == "openai" && !sameServer(DefaultURL("openai"), r.record.URL)
+	return isCompatible || isOwnServer(r.record.Kind)
 }
 
 // best returns the chat models, best first. The expired ones come late, and those that aren't general last.
@@ -124,7 +141,8 @@ func (r ranking) best() []model.Info {
 	names := preferred(r.record.Kind)
 	n := len(names)
 
-	return r.chatModels(func(m model.Info) int {
+	unranked := func(m model.Info) bool { return r.listIsOperators() && partIndex(names, m.Model) == n }
+	return r.sorted(model.OpChat, func(m model.Info) int {
 		rank := exactIndex(names, m.Model)
 		if rank == n {
 			rank += partIndex(names, m.Model)
@@ -137,7 +155,19 @@ func (r ranking) best() []model.Info {
 			rank += ranks
 		}
 		return rank
-	})
+	}, unranked)
+}
+
+// embedder returns the best embedding model, or "". The one that the backend was connected with stays
+// while it is listed, because vectors of different models can't be compared.
+func (r ranking) embedder() string {
+	names := append([]string{r.record.firstWith(model.OpEmbed)}, preferredEmbedders()...)
+	if r.listIsOperators() {
+		names = nil
+	}
+
+	rank := func(m model.Info) int { return exactIndex(names, m.Model) }
+	return nameOfFirst(r.sorted(model.OpEmbed, rank, func(model.Info) bool { return r.listIsOperators() }))
 }
 
 // exactIndex returns the position of a model's name, with or without its maker's, or else len(names).
@@ -175,46 +205,57 @@ func (r ranking) automatic() string {
 func (r ranking) formerChoice() string {
 	parts := formerlyPreferred(r.record.Kind)
 
-	return nameOfFirst(r.chatModels(func(m model.Info) int {
+	rank := func(m model.Info) int {
 		if r.elsewhere[m.Model] {
 			return len(parts) + 1
 		}
 		return partIndex(parts, m.Model)
-	}))
+	}
+	return nameOfFirst(r.sorted(model.OpChat, rank, func(model.Info) bool { return true }))
 }
 
-// kept returns the model that the backend was connected with, or the one that it has given way to. It
-// returns "" if the list has neither.
+// kept returns the model that the backend was connected with, or the one that it has given way to: the
+// newest of its family at Anthropic, and the first suitable one at an own server. It returns "" if the
+// list has neither.
 func (r ranking) kept() string {
+	kind := r.record.Kind
 	first := r.record.firstChatModel()
-	parts := formerlyPreferred(r.record.Kind)
+	parts := formerlyPreferred(kind)
 	family := partIndex(parts, first)
-	hasFamily := len(parts) == 0 || family < len(parts)
-	follows := hasFamily && followsList(r.record.Kind)
+	followsFamily := kind == "anthropic" && family < len(parts)
+	follows := followsFamily || isOwnServer(kind)
 
-	for _, m := range r.list {
-		if !slices.Contains(m.Capabilities, model.OpChat) {
-			continue
-		}
-
+	sameRank := func(model.Info) int { return 0 }
+	for _, m := range r.sorted(model.OpChat, sameRank, func(model.Info) bool { return !followsFamily }) {
 		takesOver := follows && partIndex(parts, m.Model) == family && r.suitable(m) && !r.tiers.Reserves(m)
 		if m.Model == first || takesOver {
 			return m.Model
 		}
 	}
 
-	if isOwnServer(r.record.Kind) { // it serves what the operator has loaded, and has no prices
+	if isOwnServer(kind) || kind == "azure" { // it serves only what the operator has deployed
 		return nameOfFirst(slices.DeleteFunc(r.best(), r.tiers.Reserves))
 	}
 	return ""
 }
 
-// delisted implements model.ConnectedBackend.Delisted.
+// delisted implements model.ConnectedBackend.Delisted. A model that leaves the backend's geography counts
+// as delisted, so that it serves no automatic tier even if there is no other.
 func (r ranking) delisted() string {
-	if !r.record.keepsFirst() || r.kept() != "" {
+	if r.record.keepsFirst() && r.kept() == "" {
+		return r.record.firstChatModel()
+	}
+	return r.onlyAbroad(model.OpChat)
+}
+
+// onlyAbroad returns a model for an operation if all such models leave the backend's geography, or else "".
+func (r ranking) onlyAbroad(operation string) string {
+	if slices.ContainsFunc(r.list, func(m model.Info) bool { return r.eligible(m, operation) }) {
 		return ""
 	}
-	return r.record.firstChatModel()
+	return nameOfFirst(slices.DeleteFunc(slices.Clone(r.list), func(m model.Info) bool {
+		return !slices.Contains(m.Capabilities, operation)
+	}))
 }
 
 func nameOfFirst(models []model.Info) string {
@@ -224,19 +265,41 @@ func nameOfFirst(models []model.Info) string {
 	return models[0].Model
 }
 
-// automaticFirst returns the models with the automatic one in front.
-func (r ranking) automaticFirst() []model.Info { return r.withFirst(r.automatic()) }
-
-// bestFirst returns the models with the one in front that a new backend gets.
-func (r ranking) bestFirst() []model.Info { return r.withFirst(nameOfFirst(r.best())) }
-
-// withFirst moves one model to the front. The others keep their order, and so the embedding model stays.
-func (r ranking) withFirst(name string) []model.Info {
-	i := slices.IndexFunc(r.list, func(m model.Info) bool { return m.Model == name })
-	if i < 0 {
-		return r.list
+// automaticFirst returns the models with the automatic ones in front. Without a stored embedding model,
+// the server's first one stays in use.
+func (r ranking) automaticFirst() []model.Info {
+	i := slices.IndexFunc(r.list, func(m model.Info) bool { return r.eligible(m, model.OpEmbed) })
+	if i >= 0 && r.record.firstWith(model.OpEmbed) == "" {
+		return r.withFirst(r.automatic(), r.list[i].Model)
 	}
-	return slices.Concat(r.list[i:i+1], r.list[:i], r.list[i+1:])
+	return r.withFirst(r.automatic(), r.embedder())
+}
+
+// bestFirst returns the models with those in front that a new backend gets.
+func (r ranking) bestFirst() []model.Info { return r.withFirst(nameOfFirst(r.best()), r.embedder()) }
+
+// withFirst moves two models before the others of their operations. The first model for an operation
+// serves the automatic tiers, so embedding models are left out if all leave the backend's geography,
+// unless a tier names them.
+func (r ranking) withFirst(chat, embedder string) []model.Info {
+	embeds := func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpEmbed) }
+	list := r.list
+	if r.onlyAbroad(model.OpEmbed) != "" {
+		list = slices.DeleteFunc(slices.Clone(list), func(m model.Info) bool { return embeds(m) && !r.tiers.Reserves(m) })
+	}
+
+	if i := slices.IndexFunc(list, embeds); i >= 0 && list[i].Model != embedder {
+		list = moveToFront(list, embedder)
+	}
+	return moveToFront(list, chat)
+}
+
+func moveToFront(list []model.Info, name string) []model.Info {
+	i := slices.IndexFunc(list, func(m model.Info) bool { return m.Model == name })
+	if i < 0 {
+		return list
+	}
+	return slices.Concat(list[i:i+1], list[:i], list[i+1:])
 }
 
 // successors implements model.ConnectedBackend.Successors. A model in model_settings counts as named by
