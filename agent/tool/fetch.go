@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // Doer makes HTTP requests. The one for tools refuses private, loopback and metadata addresses when it dials, also for each
@@ -153,7 +154,8 @@ func fetchOutput(response *http.Response, body []byte) (json.RawMessage, error) 
 	if err != nil {
 		return nil, err
 	}
-	text, cut := CutText(string(body), MaxOutput-len(head)+len(`""`))
+	escaped, _ := textfile.DecodeOutput(body, "")
+	text, cut := CutText(string(escaped), MaxOutput-len(head)+len(`""`))
 	out.Body, out.Truncated = payload.Text(text), cut || len(body) > MaxOutput
 	return payload.Encode(out)
 }

@@ -48,17 +48,20 @@ func TestCut_LargeResponses(t *testing.T) {
 	}
 }
 
-// TestReadOutput_Encodings checks that invalid text gets a notice, unless the limit of 1 MiB has divided a character.
+// TestReadOutput_Encodings checks that odd bytes are marked, and that only an output full of them gets a notice.
 func TestReadOutput_Encodings(t *testing.T) {
 	const notice, many = "its encoding is unknown", 600_000
 	for _, c := range []struct{ charset, body, want string }{
 		{"shift_jis", "\x93\xfa\x96\x7b", "日本"},
-		{"shift_jis", "\x93\xfa\x96", notice},
+		{"shift_jis", "\x93\xfa\x96\x7b\x93\xfa\x96", "日本日\ufffd"},
 		{"shift_jis", "\x93\xfa\xff\xffa", notice},
 		{"", "o\x00k\x00", notice},
 		{"", "\xff\xfeo\x00\xfd\xff", "o\ufffd"},
 		{"shift_jis", "a" + strings.Repeat("\x93\xfa", many), "a日日"},
-		{"shift_jis", "\xff" + strings.Repeat("\x93\xfa", many), notice},
+		{"shift_jis", "\xff" + strings.Repeat("\x93\xfa", many), "\ufffd日日"},
+		{"", "a.txt\x00b.txt\x00", `"a.txt\\x00b.txt\\x00"`},
+		{"", "one\ncaf\xe9 注\nthree", `"one\ncaf\\xE9 注\nthree"`},
+		{"utf-8", "{\"name\":\"caf\xe9\",\"n\":1}", `{"name":"caf\\xE9","n":1}`},
 		{"windows-1250", "ab" + strings.Repeat("注", many), "ab注注"},
 		{"", "\xff\xfe" + strings.Repeat("\x34\xd8\x1e\xdd", many), "𝄞𝄞"},
 	} {

@@ -192,8 +192,8 @@ func ReadOutput(ctx context.Context, request *http.Request, response *http.Respo
 	return payload.AppendString(nil, string(body)), nil
 }
 
-// decodeBody converts a response's body to UTF-8, and reports whether the body is valid in its encoding.
-func decodeBody(body []byte, contentType string) (text []byte, isValid bool) {
+// decodeBody converts a response's body to UTF-8, and reports whether the body is a text.
+func decodeBody(body []byte, contentType string) (text []byte, isText bool) {
 	mediaType, parameters, _ := mime.ParseMediaType(contentType)
 	charset := parameters["charset"]
 	if charset == "" && file.IsMarkup(mediaType) {
@@ -208,14 +208,7 @@ func decodeBody(body []byte, contentType string) (text []byte, isValid bool) {
 	}
 
 	whole := candidates[max(0, slices.IndexFunc(candidates, utf8.Valid))]
-	charset = textfile.UnlessUTF8(whole, charset)
-	for _, content := range candidates {
-		text, err := textfile.DecodeAs(content, charset)
-		if err == nil {
-			return text, true
-		}
-	}
-	return textfile.Convert(body, charset), false
+	return textfile.DecodeOutput(whole, textfile.UnlessUTF8(whole, charset))
 }
 
 // rejectsInput reports whether a status is about a call's arguments. Other statuses are about what

@@ -12,11 +12,6 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// UnreadableOutput replaces the output of a successful tool call that isn't a text. The call has had
-// its effect, so it must not fail and be repeated.
-const UnreadableOutput = "The call succeeded, but its output can't be shown, because its encoding is unknown or it contains NUL. " +
-	"The tool must return text in UTF-8, or declare the right encoding with a byte order mark or the charset of Content-Type."
-
 // An EncodingError reports the first line of a text that isn't in the expected encoding.
 type EncodingError struct {
 	Line int

@@ -106,7 +106,7 @@ func binaryType(response *http.Response) string {
 func isLatinUTF16(head []byte) bool { return isText(bytes.ReplaceAll(head[2:], []byte{0}, nil), false) }
 
 // isText judges the beginning of a body. Logs have some control characters, and text in a legacy
-// encoding has bytes that are invalid in UTF-8, but only binary data has both, or little else.
+// encoding has bytes that are invalid in UTF-8, but binary data has both, or little else.
 func isText(head []byte, declared bool) bool {
 	var controls, invalid int
 	for rest := head; utf8.FullRune(rest); {
@@ -121,7 +121,7 @@ func isText(head []byte, declared bool) bool {
 		}
 	}
 
-	mixed := invalid > 0 && controls > len(head)/100
+	mixed := !declared && invalid > 0 && controls > len(head)/100
 	undecodable := !declared && invalid > len(head)/3
 	return !mixed && !undecodable && controls <= len(head)/4
 }

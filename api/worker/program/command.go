@@ -72,10 +72,10 @@ func Each(words []string) func(context.Context, client.FetchedCall) (json.RawMes
 
 // decodeOutput returns the output of a call, given all that its program has printed.
 func decodeOutput(printed []byte) (json.RawMessage, error) {
-	text, notText := textfile.Decode(printed)
+	text, isText := textfile.DecodeOutput(printed, "")
 	text = bytes.TrimSpace(text)
 	switch {
-	case notText != nil:
+	case !isText:
 		text = []byte(textfile.UnreadableOutput)
 	case len(text) == 0:
 		return json.RawMessage("null"), nil
@@ -126,10 +126,7 @@ func (t *tail) say(what string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	text, err := textfile.Decode(t.b)
-	if err != nil {
-		return fmt.Sprintf("%s Its message has an unknown encoding: %+q", what, t.b)
-	}
+	text, _ := textfile.DecodeOutput(t.b, "")
 	return strings.TrimSpace(what + " " + strings.TrimSpace(string(text)))
 }
 

@@ -76,10 +76,11 @@ func TestEach_Exact(t *testing.T) {
 		`printf '\357\273\277'; cat`:                           input,
 		`printf '\377\376D\001\r\000\n\000'`:                   `"ń"`,
 		`printf '\376\377\0004\0002'`:                          "42",
-		`printf 'Gda\361sk'`:                                   notice,
+		`printf 'Gda\361sk'`:                                   `"Gda\\xF1sk"`,
+		`printf 'a.txt\000b.txt'`:                              `"a.txt\\x00b.txt"`,
 		`printf 'o\000k\000'`:                                  notice,
 		`printf 'ok\346\263'`:                                  notice,
-		`printf 'Gda\361sk' >&2; exit 1`:                       `unknown encoding: "Gda\xf1sk"`,
+		`printf 'Gda\361sk' >&2; exit 1`:                       `code 1. Gda\xF1sk`,
 		`printf '\377\376D\001' >&2; exit 1`:                   "code 1. ń",
 		"printf " + strings.Repeat("注", 1000) + " >&2; exit 1": "code 1. " + strings.Repeat("注", 682),
 	} {
