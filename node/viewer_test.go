@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -40,6 +41,7 @@ func TestViewer_SeesNoContent(t *testing.T) {
 	acme.markContent()
 	globex.markContent()
 	acme.markTrade(globex.organisation)
+	acme.markUsers()
 
 	key, err := acme.admin.IssueKey(t.Context(), "tnt_platform", client.KeyCreate{
 		PrincipalID: "usr_on_call", PrincipalType: "user", Roles: []string{"platform_viewer"},
@@ -52,7 +54,7 @@ func TestViewer_SeesNoContent(t *testing.T) {
 		stored := export.String() + fmt.Sprint(acme.do("GET", "/v1/admin/backends/marked", ""))
 
 		for _, place := range strings.Fields(
-			"input answer error label filename memorykey memoryvalue instruction schedule hook ruleset query body bought sold",
+			"input answer error label filename memorykey memoryvalue instruction schedule hook ruleset query body bought sold user",
 		) {
 			if !strings.Contains(stored, "zq9"+place) {
 				t.Errorf("an administrator doesn't find the marker of %s", place)
@@ -60,6 +62,7 @@ func TestViewer_SeesNoContent(t *testing.T) {
 		}
 	})
 	t.Run("API", func(t *testing.T) { acme.readAllAs(t, key.Secret) })
+	t.Run("pages of budgets", func(t *testing.T) { acme.pageBudgetsAs(t, key.Secret) })
 	t.Run("same results as an administrator", func(t *testing.T) { acme.compareWithAdministrator(t, key.Secret) })
 	t.Run("console", func(t *testing.T) { acme.browseAs(t, key.Secret) })
 }
@@ -133,6 +136,55 @@ func (o *organisation) markContent() {
 		{"type":"text","text":"zq9input\n/call tool.marked {\"q\":\"zq9argument\"}\n/say zq9answer"}]}]}}`, "completed", "status")
 	o.run("agt_marked", `{`+text("zq9failed\n/error policy_blocked")+`}`, "failed", "status")
 	o.run("agt_marked", `{`+text(`/call tool.ask {"question":"zq9question"}`)+`}`, "call", "waiting", "for")
+}
+
+// markUsers gives the tenant marked users, with budgets, conversations and a refusal.
+func (o *organisation) markUsers() {
+	o.Helper()
+	const budget = `{"budget":{"per":"user","id":%q,"max_cost_usd":%d,"window":"month"}}`
+	o.do("PUT", "/v1/budgets/a-zq9userfirst", fmt.Sprintf(budget, "zq9userfirst", 5))
+	o.do("PUT", "/v1/budgets/each-user", fmt.Sprintf(budget, "", 5))
+	o.do("PUT", "/v1/budgets/user-zq9userpoor", fmt.Sprintf(budget, "zq9userpoor", 0))
+	o.do("PUT", "/v1/budgets/user-zq9usergone", fmt.Sprintf(budget, "zq9usergone", 5))
+	o.do("DELETE", "/v1/budgets/user-zq9usergone", "")
+
+	const turn = `{%s,"context":{"user_id":%q,"session_id":"zq9session"},"conversation":{"id":%[2]q}}`
+	for _, agentID := range []string{"agt_marked", "agt_far"} {
+		for _, user := range []string{"zq9userfirst", "zq9userjane"} {
+			o.run(agentID, fmt.Sprintf(turn, text("hello"), user), "completed", "status")
+			o.do("DELETE", "/v1/conversations/"+user, "")
+		}
+	}
+	o.run("agt_marked", fmt.Sprintf(turn, text("hello"), "zq9userpoor"), "failed", "status")
+}
+
+// pageBudgetsAs checks that a viewer gets all rows of users, and that no cursor or filter names a user.
+func (p *production) pageBudgetsAs(t *testing.T, key string) {
+	viewer := p.connect(key).With(client.Call{TenantID: busyTenant})
+	all, err := p.tenant.BudgetCounters("user", "").Page(t.Context(), "", 100)
+	p.must(err)
+
+	rows := 0
+	for cursor := ""; rows == 0 || cursor != ""; rows++ {
+		page, err := viewer.BudgetCounters("user", "zq9userjane").Page(t.Context(), cursor, 1)
+		p.must(err)
+		if len(page.Items) != 1 || page.Items[0].ID != "" || page.Items[0].Limit != all.Items[rows].Limit {
+			t.Fatalf("row %d: got %+v, want %+v without its id", rows, page.Items, all.Items[rows])
+		}
+		cursor = page.Next
+	}
+	if rows != len(all.Items) || rows < 2 {
+		t.Errorf("got %d rows, want the administrator's %d, and at least 2", rows, len(all.Items))
+	}
+
+	first, err := viewer.Budgets().Page(t.Context(), "", 1)
+	p.must(err)
+	position, _ := base64.RawURLEncoding.DecodeString(first.Next)
+	p.checkUnmarked(t, "the first page of budgets", fmt.Appendf(position, "%+v", first.Items))
+
+	if _, err := viewer.GetBudget(t.Context(), "a-zq9userfirst"); !fault.Is(err, fault.NotFound) {
+		t.Errorf("the budget of a user: got %v, want not_found", err)
+	}
 }
 
 // markTrade sends marked runs in both directions.

@@ -55,10 +55,7 @@ func (s *Service) Delete(ctx context.Context, by tenancy.Actor, budgetID string)
 func (s *Service) Counters(
 	ctx context.Context, read storage.Read, tenantID string, only Subject, cursor string, limit int,
 ) (page []Status, next string, index uint64, err error) {
-	if only != (Subject{}) && !validPer(only.Per) {
-		return nil, "", 0, fault.Invalid("per", "per must be principal, user, agent or buyer; it is required with id.")
-	}
-	if limit, err = tenancy.PageLimit(limit); err != nil {
+	if limit, err = only.checkPage(limit); err != nil {
 		return nil, "", 0, err
 	}
 	after, err := tenancy.ParseCursor(cursor, tenantID, "counters", only.Key())
@@ -74,6 +71,14 @@ func (s *Service) Counters(
 		page, next = page[:limit], page[limit-1].position()
 	}
 	return page, tenancy.Cursor(tenantID, "counters", only.Key(), next), index, err
+}
+
+// checkPage checks a request for the counters that s selects, and returns the size of its page.
+func (s Subject) checkPage(limit int) (int, error) {
+	if s != (Subject{}) && !validPer(s.Per) {
+		return 0, fault.Invalid("per", "per must be principal, user, agent or buyer; it is required with id.")
+	}
+	return tenancy.PageLimit(limit)
 }
 
 // position sorts like the counters' keys, because a space precedes every character of a name.

@@ -10,7 +10,7 @@ import (
 )
 
 // omissionWarning accompanies a tenant's audit log that a viewer reads.
-const omissionWarning = "The records of memory and files, and some details, are omitted, " +
+const omissionWarning = "The records of memory, files and conversations, and some details, are omitted, " +
 	"because they name what the tenant has stored. Only an administrator can read or verify the whole log."
 
 // omittedActions returns the prefixes of the actions that the caller may not read in an audit chain.
@@ -18,7 +18,7 @@ func (h Handler) omittedActions(chain string) []string {
 	if chain == "" || h.Auth.Administers(chain) == nil {
 		return nil
 	}
-	return []string{"file.", "memory."}
+	return []string{"conversation.", "file.", "memory."}
 }
 
 // hideDetails removes what a viewer may not read from the records of a tenant's audit log. Only the
@@ -34,6 +34,14 @@ func hideDetails(records []audit.Record) {
 		kind, _, _ := strings.Cut(r.Action, ".")
 		if !slices.Contains(shown, kind) {
 			r.Details = nil
+		}
+
+		// A budget's id may contain that of its user, and only some records say whose budget it is.
+		delete(r.Details, "budget_id")
+		mayBeUsers := r.Details["per"] == nil || r.Details["per"] == "user"
+		if mayBeUsers && strings.HasPrefix(r.Resource, "budget/") {
+			r.Resource = "budget/***"
+			delete(r.Details, "id")
 		}
 
 		if address, ok := r.Details["url"].(string); ok {

@@ -14,15 +14,22 @@ import (
 
 // Budgets describes how a tenant's budgets are read and written.
 func (h Handler) Budgets() request.Resource[budget.Budget, budget.Budget] {
-	s := h.services.Budgets
+	get, list := h.services.Budgets.Get, h.services.Budgets.List
+	if h.hidesUsers() {
+		get, list = h.services.Budgets.GetAnonymous, h.services.Budgets.ListAnonymous
+	}
+
 	return request.Resource[budget.Budget, budget.Budget]{
 		Noun: "budget", Plural: "budgets", Param: "budget_id",
-		Get: s.Get, List: s.List, Put: h.putBudget, Delete: h.deleteBudget,
+		Get: get, List: list, Put: h.putBudget, Delete: h.deleteBudget,
 		Updated:  func(b *budget.Budget) time.Time { return b.UpdatedAt },
 		Owner:    func(b *budget.Budget) (id, tenantID *string) { return &b.BudgetID, &b.TenantID },
 		Warnings: h.budgetWarnings,
 	}
 }
+
+// hidesUsers reports whether the caller only views the tenant, and so must not learn who its users are.
+func (h Handler) hidesUsers() bool { return h.IsViewer() && !h.Auth.Has(tenancy.TenantsAdmin) }
 
 // budgetWarnings says why a budget may not have the intended effect.
 func (h Handler) budgetWarnings(b *budget.Budget) []string {
@@ -62,6 +69,9 @@ func (h Handler) ListBudgetCounters() error {
 			if err := quota.AwaitBlocks(ctx, h.services.Store, r, tenantID); err != nil {
 				return nil, "", 0, err
 			}
+		}
+		if h.hidesUsers() {
+			return h.services.Budgets.AnonymousCounters(ctx, r, tenantID, only, cursor, limit)
 		}
 		return h.services.Budgets.Counters(ctx, r, tenantID, only, cursor, limit)
 	}
