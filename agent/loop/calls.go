@@ -26,7 +26,7 @@ func (w *worker) invocation(t *agent.Tool, input json.RawMessage) tool.Invocatio
 	of := w.original()
 	return tool.Invocation{
 		Auth: new(of.Auth), Tenant: w.tenant, RunID: w.work.RunID, AgentID: w.work.AgentID, MemoryOwner: w.memoryOwner,
-		User: tool.User{ID: of.Request.Context.UserID, Origin: of.Origin, FirstOrigin: w.work.FirstOrigin},
+		User: tool.User{ID: of.Request.Context.UserID, Origin: of.Origin, FirstOrigin: w.work.FirstOrigin, Person: of.Person},
 		Tool: t, Input: input, Caller: w.work.Caller, CorrelationID: w.work.CorrelationID,
 		NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
 	}

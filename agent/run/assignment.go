@@ -29,6 +29,8 @@ type Assignment struct {
 	Origin string
 	// BuyerID is that origin's id in budgets.
 	BuyerID string
+	// Person is Constraints.Person.
+	Person string
 	// Waited is set if the run may continue long after it was created, and needs Reauthorize.
 	Waited bool
 	// Limited is set if a limit on tokens or cost binds the run and its children, and Priced if a peer pays for it.

@@ -28,13 +28,15 @@ type Constraints struct {
 	// Author is the principal who has stored the request, if another one may send it. Both count
 	// as requesters of the run's calls.
 	Author string
+	// Person is the principal whose own memory the run uses although it names no user, or "".
+	Person string
 
 	child bool // the run is created by a call of an agent
 }
 
 // ChildConstraints returns what the run passes on to its children.
 func (a *Assignment) ChildConstraints() Constraints {
-	c := Constraints{Policy: a.Auth.PolicyContext, Origin: a.Origin, Limited: a.Limited, child: true}
+	c := Constraints{Policy: a.Auth.PolicyContext, Origin: a.Origin, Limited: a.Limited, Person: a.Person, child: true}
 	a.inheritHops(&c)
 	return c
 }

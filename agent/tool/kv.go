@@ -1,6 +1,7 @@
 package tool
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -96,8 +97,8 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 	}
 	switch in.MemoryOwner {
 	case "":
-		if in.User.ID != "" {
-			return in.User.Namespace(), nil
+		if userID := cmp.Or(in.User.ID, in.User.Person); userID != "" {
+			return User{ID: userID, Origin: in.User.Origin}.Namespace(), nil
 		}
 		return kvNamespace, nil
 	case agent.TenantMemory:

@@ -72,6 +72,8 @@ type User struct {
 	Origin string
 	// FirstOrigin is the opaque name under which Origin brokers the run for a customer, or "".
 	FirstOrigin string
+	// Person stands in for a missing ID if the agent has no memory_owner. It is the id of a principal, or "".
+	Person string
 }
 
 // Kind is the interface that each kind of tool implements. Implementations must be safe for concurrent use.

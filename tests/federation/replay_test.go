@@ -98,7 +98,7 @@ func (d *replayDesk) replay(t *testing.T, code int, instructions, flags string, 
 func (d *replayDesk) effects(t *testing.T) string {
 	t.Helper()
 	return fmt.Sprint(d.shopCalls.Load(), len(runsOf(t, d.seller.Client)), d.receipts(t),
-		d.buyer.Want(t, 200, "GET", "/v1/memory/kv/note", nil).At("memory"),
+		d.buyer.Want(t, 200, "GET", d.buyer.OwnMemory()+"/note", nil).At("memory"),
 		d.buyer.Want(t, 200, "GET", "/v1/webhooks/whk_shop/deliveries?limit=1", nil).At("deliveries.0.delivery_id"),
 		d.buyer.Want(t, 200, "GET", "/v1/agents/agt_desk", nil).At("agent"),
 		d.buyer.Want(t, 200, "GET", "/v1/runs?conversation_id=cnv&limit=1", nil).At("runs.0.run_id"))

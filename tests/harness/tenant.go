@@ -97,6 +97,11 @@ func makeTenant(root *Client, create tenantCreate) (*Tenant, error) {
 	return t, err
 }
 
+// OwnMemory returns the path of the memory that runs with the tenant's first key write to.
+func (t *Tenant) OwnMemory() string {
+	return "/v1/memory/kv.user.usr_" + strings.TrimPrefix(t.ID, "tnt_")
+}
+
 // Issue creates another API key in the tenant and returns a client that uses it.
 func (t *Tenant) Issue(tb testing.TB, principalID string, roles []string, scopes []string) *Client {
 	tb.Helper()

@@ -41,7 +41,12 @@ func TestMemory_DefaultOwner(t *testing.T) {
 	}
 	carl, dora := tn.Member(t, "usr_carl", "agt_plain"), tn.Member(t, "usr_dora", "agt_plain")
 
-	store(tn.Client, "agt_plain", "city", "everybodys")
+	service := tn.Issue(t, "svc_app", []string{"tenant_service"}, nil)
+	erin := tn.As(tn.Root.Want(t, 201, "POST", "/v1/admin/tenants/"+tn.ID+"/keys",
+		`{"principal_id":"usr_erin","principal_type":"user","roles":["tenant_user"]}`).Str("key.secret"))
+
+	store(service, "agt_plain", "city", "everybodys")
+	store(erin, "agt_plain", "city", "erins")
 	store(tn.Client, "agt_plain", "city", "anns", as("ann"))
 	store(tn.Client, "agt_shared", "motto", "bobs-for-all", as("bob"))
 	store(carl.Client, "agt_plain", "city", "carls")
@@ -54,7 +59,10 @@ func TestMemory_DefaultOwner(t *testing.T) {
 		members []string
 		want    string
 	}{
-		{"no user", tn.Client, "agt_plain", nil, "everybodys"},
+		{"a service", service, "agt_plain", nil, "everybodys"},
+		{"a person", erin, "agt_plain", nil, "erins"},
+		{"another person", tn.Client, "agt_plain", nil, "everybodys"},
+		{"a person for a user", erin, "agt_plain", []string{as("ann")}, "anns"},
 		{"the writer", tn.Client, "agt_plain", []string{as("ann")}, "anns"},
 		{"another user", tn.Client, "agt_plain", []string{as("bob")}, "everybodys"},
 		{"an agent that shares", tn.Client, "agt_shared", []string{as("ann")}, "everybodys"},
@@ -63,11 +71,57 @@ func TestMemory_DefaultOwner(t *testing.T) {
 	} {
 		for _, text := range []string{read, `/call tool.find {"query":"note"}`} {
 			got := answerTo(t, c.by, c.agentID, text, c.members...)
-			for _, value := range []string{"everybodys", "anns", "carls", "bobs-for-all"} {
+			for _, value := range []string{"everybodys", "anns", "carls", "erins", "bobs-for-all"} {
 				if want := value == c.want || value == "bobs-for-all"; strings.Contains(got, value) != want {
 					t.Errorf("%s, %s: got %s, want %q in it: %t", c.name, text, got, value, want)
 				}
 			}
+		}
+	}
+}
+
+// TestMemory_Person checks whose memory the runs use that derive from a person's run or from a person's trigger.
+func TestMemory_Person(t *testing.T) {
+	t.Parallel()
+	const secret = "the-secret-of-the-sender"
+	tn := suite.Tenant(t, nil)
+	tn.Want(t, 201, "PUT", "/v1/tools/tool.clerk", harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":%q}}}`, tn.Agent))
+	tn.Want(t, 201, "PUT", "/v1/agents/agt_boss", `{"agent":{"tool_ids":["tool.clerk"]}}`)
+
+	put := func(key string) string { return fmt.Sprintf(`/call tool.kv.put {"key":%q,"value":1}`, key) }
+	post := func(by *harness.Client, path string, body any) string {
+		t.Helper()
+		created := by.Do(t, "POST", path, body)
+		runID := created.Str("run.run_id") + created.Str("run_id")
+		if runID == "" {
+			t.Fatalf("%s: got %s, want a run", path, created.Body)
+		}
+
+		tn.Journal(t, runID)
+		return runID
+	}
+	delegate := func(key string) string { return fmt.Sprintf(`/call tool.clerk {"text":%q}`, put(key)) }
+	retry := func(by *harness.Client, agentID, runID, text string) {
+		post(by, "/v1/agents/"+agentID+"/runs?confirm_repeat=true&retry_of="+runID, harness.Body(text, nil))
+	}
+
+	const schedule = `{"schedule":{%s,"run_request":{"agent_id":%q,"input":{"type":"text","text":%q}}}}`
+	tn.Want(t, 201, "PUT", "/v1/schedules/sch_timed", harness.JSON(schedule, `"cron":"0 3 29 2 *"`, "agt_boss", delegate("timed")))
+	tn.Want(t, 201, "PUT", "/v1/schedules/sch_hook",
+		harness.JSON(schedule, `"event":{"verify":"bearer","secret":"`+secret+`"}`, tn.Agent, put("event")))
+
+	timed := post(tn.Client, "/v1/schedules/sch_timed:trigger", nil)
+	retry(tn.Client, "agt_boss", timed, delegate("timed-again"))
+	post(tn.As(secret), "/hooks/"+tn.ID+"/sch_hook", `{}`)
+
+	own := post(tn.Client, "/v1/agents/agt_boss/runs", harness.Body(delegate("child"), nil))
+	retry(tn.Issue(t, "svc_app", []string{"tenant_service"}, nil), "agt_boss", own, delegate("child-again"))
+
+	for key, isShared := range map[string]bool{"timed": true, "timed-again": true, "event": true, "child": false, "child-again": false} {
+		shared := tn.Do(t, "GET", "/v1/memory/kv/"+key, nil).Status == 200
+		personal := tn.Do(t, "GET", tn.OwnMemory()+"/"+key, nil).Status == 200
+		if shared != isShared || personal == isShared {
+			t.Errorf("%s: got it in the tenant's memory: %t, and in the person's: %t; want %t and %t", key, shared, personal, isShared, !isShared)
 		}
 	}
 }

@@ -146,8 +146,8 @@ func TestRun_Tools(t *testing.T) {
 		t.Errorf("steps_total %d, the journal has %d step.started", got, started)
 	}
 	checkUsage(t, a, events)
-	// Values stored by a tool are in the tenant's memory, in the namespace kv.
-	if got := tn.Want(t, 200, "GET", "/v1/memory/kv/colour", nil); harness.At(harness.Decode(got.Body), "memory.value.r.1") != json.Number("2") &&
+	// Values stored by a tool are in the memory of the key's person.
+	if got := tn.Want(t, 200, "GET", tn.OwnMemory()+"/colour", nil); harness.At(harness.Decode(got.Body), "memory.value.r.1") != json.Number("2") &&
 		harness.At(harness.Decode(got.Body), "value.r.1") != json.Number("2") {
 		t.Errorf("memory kv/colour: %s", got.Body)
 	}

@@ -148,7 +148,7 @@ func TestManual_MoveTenant(t *testing.T) {
 	sh.env = append(sh.env, "AGENTOS_STATE_DIR="+demo.StateDir)
 	inDemo := administer(t, demo.Admin(t), "tnt_demo")
 	put(t, inDemo, "agent", "agt_notes", `"name":"Notes","model_ref":"tier:fast"`)
-	remember(t, inDemo, "kv/city", `"Oslo"`)
+	remember(t, inDemo, "kv.user.usr_tnt_demo_user/city", `"Oslo"`)
 
 	var moved *harness.Tenant
 	var exported string // the shell's variables
@@ -181,7 +181,7 @@ func TestManual_MoveTenant(t *testing.T) {
 	triggerSecret := strings.TrimSpace(readFile(t, filepath.Join(sh.dir, "secrets", "sch_orders.trigger-secret")))
 	moved.As(triggerSecret).Want(t, 202, "POST", "/hooks/tnt_shop/sch_orders", harness.JSON(`{"order":"1"}`))
 	moved.Want(t, 200, "GET", "/v1/agents/agt_notes", nil)
-	moved.Want(t, 200, "GET", "/v1/memory/kv/city", nil)
+	moved.Want(t, 200, "GET", "/v1/memory/kv.user.usr_tnt_demo_user/city", nil)
 
 	// Without the admin listener, --all can't make its checks, and so does nothing.
 	out := harness.Command(t, bound, sh.dir, newCell.Env(t, newCell.Nodes[0].URL(), moved.Key),

@@ -85,6 +85,7 @@ func ReadAssignment(r storage.Reader, st *state.State) (a run.Assignment, err er
 		Origin: rec.Origin, Waited: hasWaited(st, time.Now()), StartedRemotely: st.Remote.ToPeer() && st.StartedMS != 0,
 	}
 	a.Child = st.ParentID != ""
+	a.Person = rec.Person
 	a.BacklogExempt = rec.BacklogExempt || a.Child || st.ResumeOf != ""
 	a.Auth.HomeTenantID, a.Chain = rec.HomeTenantID, rec.Chain
 	a.Candidate, a.Replay = st.Candidate, rec.Replay

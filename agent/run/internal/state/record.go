@@ -30,6 +30,8 @@ type Record struct {
 	Origin string `json:"origin,omitempty"`
 	// Author is Constraints.Author.
 	Author string `json:"author,omitempty"`
+	// Person is Constraints.Person.
+	Person string `json:"person,omitempty"`
 	// Chain is nil unless a max_hops from above binds the run.
 	Chain *run.HopChain `json:"chain,omitempty"`
 	// Replaces is the lost run that this one replaces. Keyed says that an idempotency key leads there.
