@@ -366,6 +366,9 @@ type Meta struct {
 	// Retries is the ended run whose work the new one does again. Whoever sets it has checked that the
 	// caller may see that run.
 	Retries string
+	// ConfirmRepeat says whether a retry or a resumed run may repeat an effect. It is nil if the request
+	// doesn't say.
+	ConfirmRepeat *bool
 
 	// Candidate is a valid definition that takes the place of the agent's, and Replay makes the run a
 	// replay. Either keeps the run in this cluster. Neither is part of Request, which partners send.

@@ -101,6 +101,8 @@ type Call struct {
 	// IfMatch is the ETag of an earlier Answer: the node changes a definition only if it is still as it was then, and otherwise returns a
 	// conflict. IfNoneMatch "*" only makes new ones. Both count for PUT, PATCH and DELETE, and for adding an offer.
 	IfMatch, IfNoneMatch string
+	// ConfirmRepeat lets RetryRun and ResumeRun create a run that may repeat an effect.
+	ConfirmRepeat bool
 	// Wait makes a call that creates a run return once the run has ended or waits for a person, or
 	// after this time, rounded up to seconds. A node may answer sooner, so check the run's status.
 	Wait time.Duration

@@ -9,6 +9,7 @@ import (
 )
 
 // RetryRun creates a run with r's Request, and makes it r's RetriedBy. r has to come from GetRun.
+// If the new run may repeat an effect, the call needs Call.ConfirmRepeat; see RepeatsEffect.
 func (c *Client) RetryRun(ctx context.Context, r *Run) (*Run, error) {
 	body := r.Request()
 	body.Input.Type = cmp.Or(body.Input.Type, "text")
@@ -19,7 +20,7 @@ func (c *Client) RetryRun(ctx context.Context, r *Run) (*Run, error) {
 	}
 
 	create.Query = url.Values{"retry_of": {r.ID}}
-	return request[Run](ctx, c.keyed(), create, "run")
+	return c.repeat(ctx, create, func(reader *Client) error { return reader.checkRetry(ctx, r, c.call.IdempotencyKey) })
 }
 
 // defaultTimeoutMS is the timeout that a forwarded run shows if its request had none.

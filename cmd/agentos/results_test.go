@@ -128,18 +128,3 @@ func (d trial) tiersAreClusterWide(t *testing.T) {
 	d.run(t, 0, "models tier premium --tenant tnt_demo", "automatic", "!"+refusal)
 	d.run(t, 0, "models tier premium --automatic", "!"+refusal)
 }
-
-// A run whose call may have had its effect is retried only on purpose.
-func TestRetry_unknownOutcome(t *testing.T) {
-	answers := map[string]string{
-		"GET /v1/runs/run_a": `{"run":{"run_id":"run_a","agent_id":"agt_a","status":"failed","input":{"text":"pay"},` +
-			`"error":{"message":"Check first.","details":{"outcome":"unknown"}}}}`,
-		"POST /v1/agents/agt_a/runs": `{"run":{"run_id":"run_b"}}`,
-	}
-	if _, said, code := told(t, answers, "runs", "retry", "run_a"); code != 5 || !strings.Contains(said, "Check first.") {
-		t.Errorf("exit code %d: %s", code, said)
-	}
-	if out, said, _ := told(t, answers, "runs", "retry", "run_a", "--yes-really"); !strings.Contains(out, "run_b") {
-		t.Errorf("confirmed: %s%s", out, said)
-	}
-}

@@ -34,7 +34,9 @@ type till struct {
 
 var orderNumber = regexp.MustCompile(`order-\w+`)
 
-func newTill(t *testing.T) *till {
+func newTill(t *testing.T) *till { return newTillOf(t, suite.Binary(t), 1) }
+
+func newTillOf(t *testing.T, binary string, members int) *till {
 	w := &till{keys: map[string][]string{}}
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -52,7 +54,7 @@ func newTill(t *testing.T) *till {
 	t.Cleanup(server.Close)
 
 	w.flags = []string{"--tool-networks=" + server.Listener.Addr().String()}
-	w.cluster = harness.NewCluster(t, suite.Binary(t), &starter, 1, w.flags...)
+	w.cluster = harness.NewCluster(t, binary, &starter, members, w.flags...)
 	w.Tenant = harness.NewTenant(t, w.cluster.Admin(t, 0), nil)
 
 	w.Want(t, 201, "PUT", "/v1/tools/tool.pay", harness.JSON(`{"tool":{"kind":"http","config":{"url":%q}}}`, server.URL))
@@ -82,13 +84,19 @@ func (w *till) ended(t *testing.T, runID string) harness.Answer {
 // cli runs the command line with the tenant's key.
 func (w *till) cli(t *testing.T, args ...string) harness.Outcome {
 	t.Helper()
+	return w.cliAt(t, suite.Binary(t), w.Base, args...)
+}
+
+// cliAt is cli for a binary and a member's URL.
+func (w *till) cliAt(t *testing.T, binary, memberURL string, args ...string) harness.Outcome {
+	t.Helper()
 	keyFile := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(keyFile, []byte(w.Key), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	env := []string{"AGENTOS_API_URL=" + w.Base, "AGENTOS_KEY_FILE=" + keyFile}
-	return harness.Command(t, bound, t.TempDir(), env, append([]string{suite.Binary(t)}, args...)...)
+	env := []string{"AGENTOS_API_URL=" + memberURL, "AGENTOS_KEY_FILE=" + keyFile}
+	return harness.Command(t, bound, t.TempDir(), env, append([]string{binary}, args...)...)
 }
 
 // asksBeforeRunningAgain reports whether the console's button "Run again" has a question.
@@ -168,6 +176,13 @@ func TestPaying_Retries(t *testing.T) {
 	paid := w.ended(t, w.Ask(t, "agt_shop", payStep("order-again"))).Str("run.run_id")
 	if out := w.cli(t, "runs", "retry", paid, "--yes-really", "--watch"); out.Code != 0 || len(w.payments("order-again")) != 2 {
 		t.Errorf("got %+v and the payments %q, want a second one after the confirmation", out, w.payments("order-again"))
+	}
+
+	o, _ := w.newOrder(t, "order-event")
+	o.setBroken(t, false)
+	for range 3 {
+		o.sendEvent(t, w.Client)
+		o.wantPayments(t, 1, "a repeated event")
 	}
 
 	w.ended(t, w.Ask(t, "agt_shop", payStep("order-lost")+"\n"+payStep("order-lost")))

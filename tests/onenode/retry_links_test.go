@@ -36,13 +36,17 @@ func TestRetryLinks(t *testing.T) {
 	failed := deliver("repeated", false)
 	repeated := deliver("repeated", false)
 	wantText(t, command("runs", "get", failed).Stdout, "sch_alerts", repeated)
-	wantText(t, command("runs", "retry", failed).Stderr, "already retried as "+repeated)
+	command("runs", "retry", failed)
+	if got, want := get(repeated).Str("run.retried_by"), get(failed).Str("run.retried_by"); got != want {
+		t.Errorf("got retried_by %q for the first retry, want the second retry, %s", got, want)
+	}
+	deliver("repeated", true)
 
 	failed = deliver("retried", false)
 	out := command("runs", "retry", failed)
 	retryID := get(failed).Str("run.retried_by")
-	if retryID == "" || !strings.Contains(out.Stdout, retryID) || strings.Contains(out.Stderr, "already") {
-		t.Errorf("got retried_by %q after %+v, want the new run and no warning", retryID, out)
+	if retryID == "" || !strings.Contains(out.Stdout, retryID) {
+		t.Errorf("got retried_by %q after %+v, want the new run", retryID, out)
 	}
 	deliver("retried", true)
 

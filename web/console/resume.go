@@ -14,7 +14,8 @@ func (q *request) resumeRun() error {
 	var made *client.Run
 	limits, err := q.resumeLimits()
 	if err == nil {
-		made, err = q.api.With(client.Call{IdempotencyKey: "resume-" + q.form("once")}).ResumeRun(q.r.Context(), runID, limits)
+		call := client.Call{IdempotencyKey: "resume-" + q.form("once"), ConfirmRepeat: q.form("confirmed") != ""}
+		made, err = q.api.With(call).ResumeRun(q.r.Context(), runID, limits)
 	}
 	if err != nil {
 		return q.again(err, ui.Path("runs", runID), (*request).showRun)

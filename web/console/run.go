@@ -269,7 +269,8 @@ func (q *request) runAgain() error {
 	if why := r.RetryObstacle(); why != "" {
 		return fault.New(fault.Conflict, "This run can’t be retried: %s.", why)
 	}
-	made, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).RetryRun(ctx, r)
+	call := client.Call{IdempotencyKey: q.form("once"), ConfirmRepeat: q.form("confirmed") != ""}
+	made, err := q.api.With(call).RetryRun(ctx, r)
 	if err != nil {
 		return q.again(err, ui.Path("runs", runID), (*request).showRun)
 	}

@@ -3,6 +3,7 @@ package inbound
 import (
 	"context"
 
+	"github.com/nexixai/agentos/agent/run/internal/repeat"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -28,7 +29,7 @@ func (s *Service) bindSource(ctx context.Context, a *Arrival) error {
 		case in.Withheld:
 			return state.ErrStepsWithheld()
 		}
-		latest, err := state.ReadLastAttempt(r, source, a.RunID)
+		latest, err := repeat.ReadLastAttempt(r, source, a.RunID)
 		if err != nil {
 			return err
 		}

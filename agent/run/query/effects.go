@@ -15,18 +15,26 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// deriveEffects sets whether an ended run has acted, if its state doesn't record that. It judges the
+// DeriveActed reports whether an ended run has acted, if its state doesn't record that. It judges the
 // journals by the tools as they are now. What can't be read any more may have acted.
-func (s *Service) deriveEffects(ctx context.Context, r storage.Reader, st *state.State, out *run.Run) {
+func (s *Service) DeriveActed(ctx context.Context, r storage.Reader, st *state.State) bool {
 	if !st.Status.Final() || st.ReplayOf != "" {
-		return
+		return false
 	}
 
-	for runIDs := []string{st.RunID}; len(runIDs) > 0 && !out.Acted; runIDs = runIDs[1:] {
+	for runIDs := []string{st.RunID}; len(runIDs) > 0; runIDs = runIDs[1:] {
 		acted, related, err := s.ownEffects(ctx, r, state.KeysOf(st.TenantID, runIDs[0]))
-		out.Acted = acted || err != nil
+		if acted || err != nil {
+			return true
+		}
 		runIDs = append(runIDs, related...)
 	}
+	return false
+}
+
+// deriveEffects completes a run whose state doesn't record whether it has acted.
+func (s *Service) deriveEffects(ctx context.Context, r storage.Reader, st *state.State, out *run.Run) {
+	out.Acted = s.DeriveActed(ctx, r, st)
 
 	if e := out.Error; e != nil && e.Retryable && out.Acted {
 		stored := payload.Error{Code: fault.Code(e.Code), Message: payload.Text(e.Message), Details: e.Details}

@@ -63,6 +63,10 @@ func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenan
 		return nil, err
 	}
 
+	if meta.Person, err = s.personOf(ctx, by.Auth, req, &meta); err != nil {
+		return nil, err
+	}
+
 	conversationID, err := s.chooseConversation(ctx, read,
 		newTurn{auth: by.Auth, name: req.ConversationID(), agentID: agentID, candidate: meta.Candidate})
 	if err != nil {
@@ -121,6 +125,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	}
 	args.Limited, args.ResumeOf = meta.Limited, meta.ResumeOf
 	args.Retries = meta.Retries
+	args.ConfirmRepeat = meta.ConfirmRepeat
 	if req.IdempotencyKey != "" {
 		if args.Hash, err = req.Hash(); err != nil {
 			return nil, err
@@ -144,7 +149,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
 		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,
 		Chain: meta.HopChain(), Author: meta.Author, Replay: meta.Replay, TriggerID: meta.TriggerID,
-		BacklogExempt: meta.BacklogExempt,
+		BacklogExempt: meta.BacklogExempt, Person: meta.Person,
 	}
 	body := *req
 	body.IdempotencyKey = ""

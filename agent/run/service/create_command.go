@@ -80,6 +80,8 @@ type CreateArgs struct {
 	Retries       string `json:"retries,omitempty"`
 	EventMayRetry bool   `json:"event_may_retry,omitempty"`
 	InputHash     string `json:"input_hash,omitempty"`
+	// ConfirmRepeat is Meta.ConfirmRepeat.
+	ConfirmRepeat *bool `json:"confirm_repeat,omitempty"`
 
 	// PersonWaitMS is the run's state.State.PersonWaitMS. It is set by Admit, or inherited.
 	PersonWaitMS int64 `json:"-"`
@@ -121,6 +123,9 @@ func (c *Commands) evalCreate(tx storage.Tx, a CreateArgs) (created, error) {
 	}
 	options, err := c.Admit(tx, &a)
 	if err != nil {
+		return created{}, err
+	}
+	if err := a.linkRepeat(tx); err != nil {
 		return created{}, err
 	}
 	turn, err := a.findTurn(tx)
@@ -271,7 +276,7 @@ func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 		return runID, nil
 	}
 
-	failed, err := abandonedAttempt(tx, state.KeysOf(a.TenantID, runID))
+	failed, err := abandonedAttempt(tx, state.KeysOf(a.TenantID, runID), nil)
 	if err != nil || failed != nil {
 		return "", err
 	}

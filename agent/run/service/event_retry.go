@@ -3,22 +3,15 @@ package service
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"strings"
 
-	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/repeat"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
-// maxLaterRuns is how many of an agent's runs are searched for the retry of a run that isn't indexed.
-const maxLaterRuns = 10_000
-
 // RetryOfEvent is RunOfEvent, and also reports whether the event may start another run. That is so if
-// its run has failed, and was neither resumed, retried, canceled nor rejected.
+// its run has failed without acting, and was neither resumed, retried, canceled nor rejected.
 func (s *Service) RetryOfEvent(ctx context.Context, tenantID, eventKey string) (runID string, may bool, err error) {
 	args := &CreateArgs{TenantID: tenantID}
 	args.setEventKey(eventKey)
@@ -26,7 +19,8 @@ func (s *Service) RetryOfEvent(ctx context.Context, tenantID, eventKey string) (
 	find := func(r storage.Snapshot) (err error) {
 		may = false
 		if runID, err = findByKey(r, args); err == nil && runID != "" {
-			may, err = mayRetry(r, state.KeysOf(tenantID, runID))
+			derive := func(st *state.State) bool { return s.queries.DeriveActed(ctx, r, st) }
+			may, err = mayRetry(r, state.KeysOf(tenantID, runID), derive)
 		}
 		return err
 	}
@@ -39,8 +33,8 @@ func (s *Service) RetryOfEvent(ctx context.Context, tenantID, eventKey string) (
 	return runID, may, err
 }
 
-func mayRetry(r storage.Reader, k state.Keys) (bool, error) {
-	failed, err := abandonedAttempt(r, k)
+func mayRetry(r storage.Reader, k state.Keys, derive repeat.DeriveActed) (bool, error) {
+	failed, err := abandonedAttempt(r, k, derive)
 	if err != nil || failed == nil {
 		return false, err
 	}
@@ -50,21 +44,13 @@ func mayRetry(r storage.Reader, k state.Keys) (bool, error) {
 		return false, err
 	}
 
-	obstacles := []func(storage.Reader, *state.State) (bool, error){wasRefused, hasDenial}
-	if !first.InputIndexed {
-		obstacles = append(obstacles, wasRetriedUnlinked)
-	}
-	for _, obstacle := range obstacles {
-		if found, err := obstacle(r, failed); err != nil || found {
-			return false, err
-		}
-	}
-	return true, nil
+	dealtWith, err := repeat.WasDealtWith(r, failed, first.InputIndexed)
+	return !dealtWith, err
 }
 
-// abandonedAttempt returns a run, or its last replacement, if that has failed and nobody has canceled,
-// continued, retried or completed its work. Otherwise it returns nil.
-func abandonedAttempt(r storage.Reader, k state.Keys) (*state.State, error) {
+// abandonedAttempt returns a run, or its last replacement, if that has failed without acting and nobody
+// has canceled, continued, retried or completed its work. Otherwise it returns nil.
+func abandonedAttempt(r storage.Reader, k state.Keys, derive repeat.DeriveActed) (*state.State, error) {
 	st, err := ReadLatest(r, k)
 	if state.Unreadable(err) {
 		return nil, nil
@@ -76,6 +62,14 @@ func abandonedAttempt(r storage.Reader, k state.Keys) (*state.State, error) {
 	if successor, err := st.Successor(r); err != nil || successor != "" {
 		return nil, err
 	}
+
+	first, err := state.ReadState(r, k)
+	if err != nil {
+		return nil, err
+	}
+	if p, err := repeat.OfRetry(r, first, derive); err != nil || p.Obstacle() != nil {
+		return nil, err
+	}
 	if !st.Remote.ToPeer() {
 		return st, nil
 	}
@@ -85,116 +79,10 @@ func abandonedAttempt(r storage.Reader, k state.Keys) (*state.State, error) {
 		return nil, err
 	}
 
-	completedLate := f.Late != nil && f.Late.Status == run.Completed
-	replacementExpired := f.Failover != nil && f.Failover.ReplacedBy != ""
-	if completedLate || replacementExpired {
+	if f.Late != nil && f.Late.Status == run.Completed {
 		return nil, nil
 	}
 	return st, nil
-}
-
-// wasRefused reports whether a ruleset, a model or a tool has rejected what a failed run asked for.
-func wasRefused(r storage.Reader, st *state.State) (bool, error) {
-	last, err := st.LastEvent(r)
-	if err != nil {
-		return false, err
-	}
-
-	var failure payload.Error
-	if err := json.Unmarshal(state.JSONMember(last.Payload, "error"), &failure); err != nil {
-		return false, state.ErrDamaged("final event", st.Keys, err)
-	}
-
-	return failure.Code == fault.PolicyBlocked || failure.Code == fault.InvalidRequest, nil
-}
-
-// hasDenial reports whether an approver has denied a call of the run, or of a run below it.
-func hasDenial(r storage.Reader, root *state.State) (denied bool, err error) {
-	visit := func(e *event.View) error {
-		isDecision := event.Type(e.Type) == event.ToolCallDecided
-		if isDecision && string(state.JSONMember(e.Payload, "decision")) == `"`+run.Deny+`"` {
-			denied = true
-		}
-		return nil
-	}
-
-	runIDs := []string{root.RunID}
-	for i := 0; i < len(runIDs) && !denied; i++ {
-		st, err := state.ReadState(r, state.KeysOf(root.TenantID, runIDs[i]))
-		if state.Unreadable(err) { // a child run may have expired
-			continue
-		}
-		if err != nil {
-			return false, err
-		}
-
-		children, err := st.ChildIDs(r, state.MaxScanned-len(runIDs))
-		if err != nil {
-			return false, err
-		}
-		runIDs = append(runIDs, children...)
-
-		if err := st.ReadEvents(r, 1, st.Sequence, visit); err != nil {
-			return false, err
-		}
-	}
-	return denied, nil
-}
-
-// wasRetriedUnlinked reports whether the agent has got a failed run's input again since the failure. It
-// is for runs that aren't in the index of inputs: old ones, and those that
-// started before their trigger had retry_failed.
-func wasRetriedUnlinked(r storage.Reader, failed *state.State) (bool, error) {
-	input, err := storedInput(r, failed.Keys)
-	if err != nil {
-		return false, err
-	}
-
-	later, err := laterRuns(r, failed)
-	if err != nil {
-		return false, err
-	}
-
-	for _, k := range later {
-		other, err := storedInput(r, k)
-		if err != nil {
-			return false, err
-		}
-		if !bytes.Equal(other, input) {
-			continue
-		}
-
-		st, err := state.ReadState(r, k)
-		if err != nil {
-			return false, err
-		}
-
-		isTest := st.ReplayOf != "" || st.Candidate
-		if !isTest && st.ResumeOf == "" { // abandonedAttempt knows whether an attempt to resume counts
-			return true, nil
-		}
-	}
-	return false, nil
-}
-
-// laterRuns returns the first runs of st's agent that were created after st had ended.
-func laterRuns(r storage.Reader, st *state.State) (later []state.Keys, err error) {
-	prefix := state.AgentPrefix(st.TenantID, st.AgentID)
-	span := storage.Prefix(prefix)
-	span.From = max(prefix+state.SortableMS(st.CompletedMS), prefix+st.ListEntry()+"\x00")
-
-	err = r.Scan(span, func(key string, _ []byte) bool {
-		_, runID, _ := strings.Cut(key[len(prefix):], "/")
-		later = append(later, state.KeysOf(st.TenantID, strings.Clone(runID)))
-		return len(later) < maxLaterRuns
-	})
-	return later, err
-}
-
-// storedInput returns the encoded input of a run, without decoding its record.
-func storedInput(r storage.Reader, k state.Keys) ([]byte, error) {
-	record, err := r.Get(k.RecordKey())
-	return state.JSONMember(state.JSONMember(record, "request"), "input"), err
 }
 
 // checkNotRetried refuses to resume a run whose event has started another run since. The work would be

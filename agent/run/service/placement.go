@@ -170,6 +170,9 @@ func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenanc
 		err = s.Place(ctx, args, by, req, meta, false)
 	}
 	if err == nil {
+		err = s.checkRepeat(ctx, args)
+	}
+	if err == nil {
 		err = s.checkOwnBacklog(ctx, args, meta)
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/reach"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/repeat"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -105,7 +106,7 @@ func (s *Service) findSource(ctx context.Context, tenantID string, c *Child) err
 		return nil
 	}
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		last, err := state.ReadLastAttempt(r, state.KeysOf(tenantID, c.ResumeOf), "")
+		last, err := repeat.ReadLastAttempt(r, state.KeysOf(tenantID, c.ResumeOf), "")
 		if err != nil {
 			return err
 		}

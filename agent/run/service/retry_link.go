@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
@@ -12,8 +11,8 @@ import (
 // maxIndexedRuns limits the unfinished runs with one input that each further one has to read.
 const maxIndexedRuns = 100
 
-// linkRetry makes the new run st the retry of the run that its request names, and of the failed runs of
-// events that had its input. It also indexes st if a repeated event may retry it.
+// linkRetry makes the new run st the retry of the failed runs of events that had its input. It also
+// indexes st if a repeated event may retry it.
 func (a *CreateArgs) linkRetry(tx storage.Tx, st *state.State) error {
 	continuesOrTests := a.ResumeOf != "" || a.ReplayOf != "" || a.Candidate != nil
 	if a.InputHash == "" || continuesOrTests {
@@ -24,18 +23,6 @@ func (a *CreateArgs) linkRetry(tx storage.Tx, st *state.State) error {
 	indexed, err := index.read(tx)
 	if err != nil {
 		return err
-	}
-
-	namedID := cmp.Or(a.Retries, a.RetryOf)
-	nothingToLink := len(indexed) == 0 && namedID == "" && !a.EventMayRetry
-	if nothingToLink {
-		return nil
-	}
-
-	if namedID != "" {
-		if err := linkNamed(tx, st, namedID); err != nil {
-			return err
-		}
 	}
 
 	unfinished, err := linkIndexed(tx, st, indexed)
@@ -49,23 +36,6 @@ func (a *CreateArgs) linkRetry(tx storage.Tx, st *state.State) error {
 
 	if !slices.Equal(unfinished, indexed) {
 		index.write(tx, unfinished)
-	}
-	return nil
-}
-
-// linkNamed makes st the retry of a run, or of its last replacement, unless that has expired meanwhile.
-func linkNamed(tx storage.Tx, st *state.State, runID string) error {
-	earlier, err := ReadLatest(tx, state.KeysOf(st.TenantID, runID))
-	if state.Unreadable(err) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-
-	if earlier.Status.Final() && !earlier.Remote.FromPeer() {
-		earlier.RetriedBy = st.RunID
-		earlier.Save(tx)
 	}
 	return nil
 }
@@ -84,7 +54,7 @@ func linkIndexed(tx storage.Tx, st *state.State, runIDs []string) (unfinished []
 		switch {
 		case !earlier.Status.Final():
 			unfinished = append(unfinished, runID)
-		case earlier.Status == run.Failed:
+		case earlier.Status == run.Failed && earlier.RetriedBy == "":
 			earlier.RetriedBy = st.RunID
 			earlier.Save(tx)
 		}

@@ -31,10 +31,15 @@ func (h Handler) ResumeRun() error {
 		return err
 	}
 
+	meta, err := h.repeatMeta()
+	if err != nil {
+		return err
+	}
+
 	req := resume.Request{Options: body.Options, IdempotencyKey: h.IdempotencyKey}
 	by := h.Actor()
 	by.Idem = nil // the run stores its own key
-	r, repeated, index, err := h.services.Resumes.Create(h.Context(), by, runID, req, h.RunMeta())
+	r, repeated, index, err := h.services.Resumes.Create(h.Context(), by, runID, req, meta)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,11 @@ func (h Handler) CreateRun() error {
 		return err
 	}
 
-	meta := h.RunMeta()
+	meta, err := h.repeatMeta()
+	if err != nil {
+		return err
+	}
+
 	meta.Retries = h.Query.Get("retry_of")
 	if meta.Retries != "" {
 		if err := h.checkRetried(agentID, meta.Retries); err != nil {
@@ -40,6 +44,16 @@ func (h Handler) CreateRun() error {
 		}
 	}
 	return h.createOrDryRun(agentID, req, meta)
+}
+
+// repeatMeta is RunMeta for a request that may take up the work of an earlier run.
+func (h Handler) repeatMeta() (run.Meta, error) {
+	meta := h.RunMeta()
+	confirmed, err := h.Flag("confirm_repeat")
+	if h.Query.Has("confirm_repeat") {
+		meta.ConfirmRepeat = &confirmed
+	}
+	return meta, err
 }
 
 // checkRetried returns an error unless the caller may name runID as the run that it retries.

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -29,6 +28,8 @@ type retries struct {
 	RetriedBy string
 	// InputIndexed says that the run was put into the index of inputs, so that every retry sets RetriedBy.
 	InputIndexed bool
+	// RepeatedLater says that a later run may have acted, although RetriedBy no longer leads to that run.
+	RepeatedLater bool
 }
 
 // ErrNotResumable returns the conflict for a run that can't be resumed.
@@ -66,24 +67,6 @@ func (st *State) HasSuccessor(r storage.Reader) (bool, error) {
 		return false, nil
 	}
 	return err == nil && next.ResumeOf == st.RunID, err
-}
-
-// ReadLastAttempt follows a run to the last one that has resumed or replaced it, other than except. It
-// stops before one that has expired.
-func ReadLastAttempt(r storage.Reader, k Keys, except string) (*State, error) {
-	st, err := ReadState(r, k)
-	for err == nil {
-		k.RunID, err = st.ReplacedBy(r)
-		if k.RunID = cmp.Or(k.RunID, st.ResumedBy); k.RunID == "" || k.RunID == except {
-			break
-		}
-		next, failed := ReadState(r, k)
-		if Unreadable(failed) || failed == nil && st.ResumedBy != "" && next.ResumeOf != st.RunID { // peers choose ids
-			break
-		}
-		st, err = next, failed
-	}
-	return st, err
 }
 
 // CallOutput returns the result of a completed run as the output of a call.

@@ -112,7 +112,7 @@ func (st *State) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote.flags))
-	hasEffectsOrWait := st.personWait != (personWait{}) || st.Effects != EffectsUnrecorded
+	hasEffectsOrWait := st.personWait != (personWait{}) || st.Effects != EffectsUnrecorded || st.RepeatedLater
 	hasRetries := st.retries != (retries{}) || hasEffectsOrWait
 	resumes := st.resumption != (resumption{}) || st.Moves.Any() || hasRetries
 	varies := st.variant != (variant{}) || resumes
@@ -154,6 +154,9 @@ func (st *State) encode() []byte {
 		b = field.Int(field.Int(b, st.PersonWaitMS), st.personSinceMS)
 		b = field.Uint(b, uint64(st.Effects))
 	}
+	if st.RepeatedLater {
+		b = field.Bool(b, true)
+	}
 	return b
 }
 
@@ -188,6 +191,7 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	st.retries = retries{RetriedBy: in.String(), InputIndexed: in.Bool()}
 	st.personWait = personWait{PersonWaitMS: in.Int(), personSinceMS: in.Int()}
 	st.Effects = Effects(in.Uint())
+	st.RepeatedLater = in.Bool()
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, ErrDamaged("state", k, err)
 	}

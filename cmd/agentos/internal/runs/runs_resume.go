@@ -32,21 +32,13 @@ The new run has the same limits, which count only its own work. Flags replace th
 			}
 			defer c.Close()
 
-			// A key that may not read the run can still resume it, and the node refuses a second resumption.
-			old, unreadable := c.Concurrent(new(client.Answer)).GetRun(cmd.Context(), args[0])
-			if unreadable == nil && old.ResumedBy == "" && !confirmed {
-				if err := checkNotRepeated(cmd.Context(), c, old, f.key); err != nil {
-					return err
-				}
+			call := client.Call{IdempotencyKey: f.key, ConfirmRepeat: confirmed}
+			r, err := c.With(call).ResumeRun(cmd.Context(), args[0], req.Options)
+			if client.RepeatsEffect(err) {
+				return cli.WithHint(err, "to resume anyway, add --yes-really")
 			}
-
-			r, err := c.With(client.Call{IdempotencyKey: f.key}).ResumeRun(cmd.Context(), args[0], req.Options)
 			if err != nil {
 				return err
-			}
-
-			if unreadable == nil {
-				warnIfRetried(a, old, r)
 			}
 			return f.show(cmd.Context(), a, c, r)
 		},
