@@ -209,6 +209,10 @@ func (w *writer) object(n *yaml.Node, t reflect.Type, depth int) error {
 		if name.Kind != yaml.ScalarNode {
 			return fmt.Errorf("line %d: a mapping key must be a string", name.Line)
 		}
+		if isBlankLimit(name.Value, members[i+1], t) {
+			return fmt.Errorf("line %d: %s must not be blank; give it a value. Only an explicit null removes a limit",
+				name.Line, name.Value)
+		}
 		w.Write(rawjson.Quote(name.Value))
 		w.WriteByte(':')
 		if err := w.value(members[i+1], member(t, name.Value), depth+1); err != nil {
