@@ -20,6 +20,7 @@ func (w *worker) planBuyer(p *Plan, a *agent.Agent) {
 	}
 
 	p.Buyer = new(w.work.Request.Buyer(a))
+	p.Buyer.Contacts = w.work.Contacts
 	for i := range p.Tools {
 		if t := &p.Tools[i]; staysWithSeller(t) {
 			p.Buyer.SellerTools = append(p.Buyer.SellerTools, t.ID)

@@ -107,7 +107,8 @@ type NewOffer struct {
 	// with other runs. False keeps an earlier consent, and EndSharing withdraws it.
 	ShareMemory bool `json:"share_memory,omitempty"`
 	EndSharing  bool `json:"end_sharing,omitempty"`
-	// KeepGrant confirms that the partner keeps a grant for all agents of the tenant.
+	// KeepGrant confirms that the partner keeps a grant for all agents of the tenant. False keeps an
+	// earlier confirmation, unless Explicit names the field.
 	KeepGrant bool `json:"keep_grant,omitempty"`
 	// Listed puts the agent's name on this organisation's card; nil keeps what an existing offer says.
 	Listed *bool `json:"listed,omitempty"`
@@ -129,7 +130,7 @@ type NewOffer struct {
 }
 
 // OfferFields selects among the fields of a NewOffer with the same names.
-type OfferFields struct{ Terms bool }
+type OfferFields struct{ Terms, KeepGrant bool }
 
 // termsBody is the JSON form of Terms in a request, which tells an amount of 0 from an omitted amount.
 type termsBody struct {
@@ -142,11 +143,12 @@ type termsBody struct {
 
 type newOfferBody struct {
 	NewOffer
-	Terms *termsBody `json:"terms,omitempty"`
+	Terms     *termsBody `json:"terms,omitempty"`
+	KeepGrant *bool      `json:"keep_grant,omitempty"`
 }
 
 func (o *NewOffer) body() map[string]newOfferBody {
-	body := newOfferBody{NewOffer: *o}
+	body := newOfferBody{NewOffer: *o, KeepGrant: sent(o.KeepGrant, o.Explicit.KeepGrant)}
 	if terms := o.Terms; terms != nil {
 		explicit := o.Explicit.Terms || *terms == Terms{}
 		body.Terms = &termsBody{

@@ -43,7 +43,7 @@ func applyOffer(tx storage.Tx, p *registry.Peering, grant *registry.Grant, in *i
 	terms := offer.At(tx.Now()).Terms
 	if !terms.Priced() || accepted != nil && !terms.Exceeds(accepted) {
 		in.Terms, in.PrivateMemory = &terms, !offer.SharesAnyNamespace()
-		in.Offer = &partner.Offer{Terms: terms, FixedSchema: offer.FixesSchema(), Stream: offer.Stream}
+		in.Offer = &partner.Offer{Terms: terms, FixedSchema: offer.FixesSchema(), Stream: offer.Stream, Contacts: offer.Contacts}
 		in.Withheld = in.Withheld || offer.Journal == registry.JournalWithheld
 		return nil
 	}

@@ -2,8 +2,7 @@ package offer
 
 import (
 	"cmp"
-	"fmt"
-	"time"
+	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
@@ -28,10 +27,11 @@ type Commands struct {
 func Define(reg *storage.Registry, agents *agent.Commands, routes *placement.Commands) *Commands {
 	c := &Commands{agents: agents, routes: routes}
 	c.add = storage.Define(reg, "offer.add", c.evalAdd)
-	c.remove = storage.Define(reg, "offer.remove", evalRemove)
+	c.remove = storage.Define(reg, "offer.remove", c.evalRemove)
 	c.putGrant = storage.Define(reg, "grant.put", c.evalPutGrant)
 	c.deleteGrant = storage.Define(reg, "grant.delete", evalDeleteGrant)
-	reg.Declare(agent.OnDelete(removeAll))
+	reg.Declare(agent.OnDelete(c.removeAll))
+	reg.Declare(registry.CheckGrant(c.checkRunLimit))
 	return c
 }
 
@@ -47,6 +47,10 @@ type addArgs struct {
 	PseudonymKey string `json:"pseudonym_key,omitempty"`
 	// KeepsAnnounced says that the request's terms don't replace an announced price.
 	KeepsAnnounced bool `json:"keeps_announced,omitempty"`
+	// EndsKeepGrant says that the request's keep_grant is false, and not just omitted.
+	EndsKeepGrant bool `json:"ends_keep_grant,omitempty"`
+	// Contacts is as in putGrantArgs.
+	Contacts map[string][]string `json:"contacts,omitempty"`
 }
 
 // Added is the result of Seller.Add.
@@ -65,146 +69,104 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if err != nil {
 		return done, err
 	}
+	if err := a.checkPeering(&p); err != nil {
+		return done, err
+	}
+	if err := c.putWrapper(tx, &a); err != nil {
+		return done, err
+	}
+	if _, err := c.offeredAgent(tx, req.TenantID, req.AgentID); err != nil {
+		return done, err
+	}
+
+	former, err := readGrant(tx, &p, req.TenantID, req.PartnerTenantID)
+	if err != nil {
+		return done, err
+	}
+	stored := former.offerOf(req.AgentID)
+	done.Created = stored == nil
+	if err := a.By.Unchanged("offer", stored != nil, cmp.Or(stored, new(registry.Offer)).UpdatedAt); err != nil {
+		return done, err
+	}
+
+	w, err := c.edit(tx, a.By, former)
+	if err != nil {
+		return done, err
+	}
+	w.request = req
+	w.Contacts = a.Contacts
+	if err := w.apply(&a, stored); err != nil {
+		return done, err
+	}
+	if err := w.write(); err != nil {
+		return done, err
+	}
+
+	w.reportAddedScopes()
+	w.reportPause()
+	w.listContacts()
+	done.Warnings = slices.Concat(w.change.Warnings, w.change.Notices)
+
+	o := w.offers[len(w.offers)-1]
+	if p, err = registry.GetPeering(tx, p.ID); err != nil {
+		return done, err
+	}
+	if err := c.serveCustomer(tx, &a, &p, o, &done); err != nil {
+		return done, err
+	}
+	done.Offer = listed(*o, &p, tx.Now())
+	return done, nil
+}
+
+// checkPeering refuses a peering that can't get a grant into the request's tenant.
+func (a *addArgs) checkPeering(p *registry.Peering) error {
 	if !p.Live() {
-		return done, fault.New(fault.Conflict, "Cannot create or update the offer: peering %s is %s.", p.ID, p.State)
+		return fault.New(fault.Conflict, "Cannot create or update the offer: peering %s is %s.", p.ID, p.State)
 	}
-	offered, err := c.offeredAgent(tx, &a)
-	if err != nil {
-		return done, err
+	if g, found := p.Export(a.Request.PartnerTenantID); found && g.LocalTenantID != a.Request.TenantID {
+		return fault.New(fault.Conflict,
+			"Cannot offer this tenant's agent: buyer %s/%s already has a grant for local tenant %s. A buyer can have only one "+
+				"grant, so delete the existing grant first.",
+			p.Organization, g.TenantID, g.LocalTenantID).With("field", "offer.tenant_id")
 	}
-	g, err := grantFor(tx, &p, req)
-	if err != nil {
-		return done, err
-	}
-	o, err := registry.GetOffer(tx, p.ID, &g, req.AgentID)
-	if err != nil {
-		return done, err
-	}
-	var announced *registry.AnnouncedTerms
-	if done.Created = o == nil; o != nil && req.Terms != nil {
-		announced = o.At(tx.Now()).Announced
-	}
-	if o, err = req.update(o, &p, tx.Now(), &a); err != nil {
-		return done, err
-	}
-	if err := req.checkPrice(&p, offered, done.Created); err != nil {
-		return done, err
-	}
-	if err := req.checkRoom(o, &g, offered); err != nil {
-		return done, err
-	}
-	if err := o.InheritPrivateMemory(tx, &p); err != nil {
-		return done, err
-	}
-	if err := req.setRetention(tx, &p, o, done.KeyID != ""); err != nil {
-		return done, err
-	}
-	withheld := g.Withholds()
-	if done.Warnings, err = c.extend(tx, &g, o, req.consent(o, done.Created)); err != nil {
-		return done, err
-	}
-	if withheld && req.Journal != registry.JournalFull { // the operator may have restricted the grant since
-		g.Journal = registry.JournalWithheld
-	} else if withheld && !g.Withholds() {
-		warnings, err := keepOthersWithheld(tx, a.By, o)
-		if err != nil {
-			return done, err
-		}
-		done.Warnings = append(done.Warnings, warnings...)
-	}
-	if announced != nil && !a.KeepsAnnounced && announced.Terms != *req.Terms {
-		done.Warnings = append(done.Warnings, fmt.Sprintf("This replaces the announced price of %s, which was to take effect at %s.",
-			announced.Terms.Price(), announced.From.Format(time.RFC3339)))
-	}
-	if p.Local.Customer {
-		if err := c.routeCustomer(tx, a.By, o, offered, &done); err != nil {
-			return done, err
-		}
-	}
-	if err := a.setPseudonymous(tx, &p, o, &done); err != nil {
-		return done, err
-	}
-
-	granting := p
-	granting.Exports = []registry.Grant{g}
-	done.Offer = listed(*o, &granting, tx.Now())
-	return done, registry.PutOffer(tx, a.By, &p, o, g)
+	return nil
 }
 
-// offeredAgent returns the agent that is offered. For a tool or a model it stores the agent first.
-func (c *Commands) offeredAgent(tx storage.Tx, a *addArgs) (*agent.Agent, error) {
-	tenantID, agentID := a.Request.TenantID, a.Request.AgentID
-	existing, err := c.agents.Agent(tx, tenantID, agentID)
-	switch missing := fault.Is(err, fault.NotFound); {
-	case missing && a.Agent == nil:
-		return nil, fault.New(fault.NotFound, "The tenant %s has no agent %s. To resell a supplier's agent, "+
-			"run 'agentos offers use', create an agent with the same id, and offer it with --subcontracts.",
-			tenantID, agentID).With("field", "offer.agent_id")
-	case a.Agent == nil || err != nil && !missing:
-		return existing, err
-	case missing:
-	case a.Agent.OnlyTool != "" && existing.OnlyTool == a.Agent.OnlyTool:
-		refreshed := *existing
-		refreshed.Description, refreshed.InputSchema = a.Agent.Description, a.Agent.InputSchema
-		a.Agent = &refreshed
-	case a.Agent.OnlyTool == "" && existing.Details().Kind == agent.KindModel && existing.ModelRef == a.Agent.ModelRef:
-		return existing, nil
-	default:
-		return nil, fault.New(fault.Conflict, "Agent %s already exists in the tenant; choose a different id.",
-			agentID).With("field", "offer.agent_id")
+// reportAddedScopes warns of the scopes that the grant's agents without an offer gain.
+func (w *grantWriter) reportAddedScopes() {
+	had := func(s tenancy.Scope) bool { return slices.Contains(w.former.grant.Scopes, s) }
+	added := slices.DeleteFunc(slices.Clone(w.next.Scopes), had)
+	if len(added) > 0 && len(w.Grant.Agents) > 0 {
+		w.warn("The scopes %v are added to the grant and also apply to its other agents.", added)
 	}
-	by, stored := a.By.In(tenantID), *a.Agent
-	by.Editions = "" // they are the offer's
-	return &stored, c.agents.PutAgent(tx, by, &stored)
 }
 
-// update returns the offer that r makes of o, which is nil if there is none yet.
-func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, a *addArgs) (*registry.Offer, error) {
-	exists := o != nil
-	if !exists {
-		o = &registry.Offer{
-			TenantID: r.TenantID, AgentID: r.AgentID, PeeringID: p.ID, Organization: p.Organization,
-			PartnerTenantID: r.PartnerTenantID, FixedSchema: new(true), CreatedAt: now,
-		}
-		o.ID = o.OfferID()
+// putWrapper stores the agent that stands for an offered tool or model, if the request has one.
+func (c *Commands) putWrapper(tx storage.Tx, a *addArgs) error {
+	if a.Agent == nil {
+		return nil
 	}
-	if err := a.By.Unchanged("offer", exists, o.UpdatedAt); err != nil {
-		return nil, err
-	}
-	o.Conditions, o.UpdatedAt = o.At(now), now
-	o.Journal = cmp.Or(r.Journal, o.Journal, registry.JournalWithheld)
-	o.KeepGrant = o.KeepGrant || r.KeepGrant
-	o.FixedSchema = cmp.Or(r.FixedSchema, o.FixedSchema)
-	if r.Stream != nil {
-		o.Stream = *r.Stream
-	}
-	if r.Listed != nil {
-		o.Listed = *r.Listed
-	}
+	tenantID, wrapper := a.Request.TenantID, *a.Agent
+
+	existing, err := c.agents.Agent(tx, tenantID, wrapper.ID)
 	switch {
-	case r.Terms == nil:
-	case a.KeepsAnnounced && o.Announced != nil:
-		announced := *o.Announced
-		if r.Terms.Subcontracts != o.Terms.Subcontracts {
-			announced.Terms.Subcontracts = r.Terms.Subcontracts
-		}
-		if r.Terms.Repeatable != o.Terms.Repeatable {
-			announced.Terms.Repeatable = r.Terms.Repeatable
-		}
-
-		o.Terms = *r.Terms
-		o.Announced = &announced
-	case r.From.IsZero():
-		o.Terms, o.Announced = *r.Terms, nil
-	case !exists:
-		return nil, fault.Invalid("offer.from",
-			"Cannot schedule a price change for an offer that does not exist yet; omit offer.from.")
-	case !r.From.After(now):
-		return nil, fault.Invalid("offer.from", "The start time of the price change (offer.from) must be in the future.")
+	case fault.Is(err, fault.NotFound):
+	case err != nil:
+		return err
+	case wrapper.OnlyTool != "" && existing.OnlyTool == wrapper.OnlyTool:
+		wrapper = *existing
+		wrapper.Description = a.Agent.Description
+		wrapper.InputSchema = a.Agent.InputSchema
+	case wrapper.OnlyTool == "" && existing.Details().Kind == agent.KindModel && existing.ModelRef == wrapper.ModelRef:
+		return nil
 	default:
-		o.Announced = &registry.AnnouncedTerms{Terms: *r.Terms, From: r.From.UTC()}
+		return fault.New(fault.Conflict, "Agent %s already exists in the tenant; choose a different id.",
+			wrapper.ID).With("field", "offer.agent_id")
 	}
-	return o, nil
+
+	by := a.By.In(tenantID)
+	by.Editions = "" // they are the offer's
+	return c.agents.PutAgent(tx, by, &wrapper)
 }
 
 type removeArgs struct {
@@ -212,7 +174,7 @@ type removeArgs struct {
 	Offer registry.Offer `json:"offer"`
 }
 
-func evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
+func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 	named := registry.Grant{TenantID: a.Offer.PartnerTenantID, LocalTenantID: a.Offer.TenantID}
 	o, err := registry.GetOffer(tx, a.Offer.PeeringID, &named, a.Offer.AgentID)
 	if err != nil || o == nil {
@@ -221,29 +183,43 @@ func evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 	if err := a.By.Unchanged("offer", true, o.UpdatedAt); err != nil {
 		return none, err
 	}
+	return none, c.withdraw(tx, a.By, o)
+}
+
+// withdraw deletes an offer, and takes its agent out of the grant. The grant itself stays, because
+// the buyer follows its open runs under it.
+func (c *Commands) withdraw(tx storage.Tx, by tenancy.By, o *registry.Offer) error {
 	p, err := registry.GetPeering(tx, o.PeeringID)
 	if err != nil {
-		return none, err
+		return err
 	}
-	if g, _ := p.Export(o.PartnerTenantID); o.GrantedBy(&p) && g.Agents == nil && o.Restrictive() {
-		command, err := narrow(tx, o)
-		if err != nil {
-			return none, err
-		}
-		return none, fault.New(fault.Conflict,
-			"Cannot delete the offer: buyer %s/%s has a grant for all agents, and could run agent %s without the offer's "+
-				"price and privacy settings. Restrict the grant first: %s.",
-			p.Organization, g.TenantID, o.AgentID, command)
+	former, err := readGrant(tx, &p, o.TenantID, o.PartnerTenantID)
+	if err != nil {
+		return err
 	}
-	return none, registry.RemoveOffer(tx, a.By, o)
+
+	// A grant for all agents can't lose the agent, and gives nothing away if the agent is gone.
+	_, noAgent := c.agents.Agent(tx, o.TenantID, o.AgentID)
+	harmless := former.grant.Agents == nil && fault.Is(noAgent, fault.NotFound)
+	if harmless || !former.allows(o.AgentID) {
+		return o.Withdraw(tx, by)
+	}
+
+	w, err := c.edit(tx, by, former)
+	if err != nil {
+		return err
+	}
+	w.Prune = true
+	w.Grant.withdraw(o.AgentID)
+	return w.write()
 }
 
 // removeAll removes the offers of an agent that is deleted. The grants lose it too, so that a new
 // agent with the same id isn't shared by accident.
-func removeAll(tx storage.Tx, by tenancy.By, agentID string) error {
+func (c *Commands) removeAll(tx storage.Tx, by tenancy.By, agentID string) error {
 	offers, err := registry.TenantOffers(tx, by.TenantID, agentID)
 	for i := 0; i < len(offers) && err == nil; i++ {
-		err = registry.RemoveOffer(tx, by, &offers[i])
+		err = c.withdraw(tx, by, &offers[i])
 	}
 	return err
 }

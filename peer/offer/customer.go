@@ -112,6 +112,20 @@ func (r *Request) checkBuyer(store storage.Reader) (customer bool, err error) {
 	return customer, nil
 }
 
+// serveCustomer applies the settings that only a buyer in this cluster has. They are no part of a
+// grant's definition.
+func (c *Commands) serveCustomer(tx storage.Tx, a *addArgs, p *registry.Peering, o *registry.Offer, done *Added) error {
+	if err := a.Request.setRetention(tx, p, o, done.KeyID != ""); err != nil {
+		return err
+	}
+	if p.Local.Customer {
+		if err := c.routeCustomer(tx, a.By, o, done); err != nil {
+			return err
+		}
+	}
+	return a.setPseudonymous(tx, p, o, done)
+}
+
 // setPseudonymous applies the request's choice to the peering. Without a choice, it warns of an offer
 // under which suppliers learn a customer's id.
 func (a *addArgs) setPseudonymous(tx storage.Tx, p *registry.Peering, o *registry.Offer, done *Added) error {
@@ -144,7 +158,7 @@ func (r *Request) setRetention(tx storage.Tx, p *registry.Peering, o *registry.O
 	case p.Local.Customer:
 		agent.UnfollowRetention(tx, o.PartnerTenantID, o.AgentID)
 	}
-	return nil
+	return o.Save(tx)
 }
 
 // localOffer returns the offer of an agent in a local peering, or nil.
@@ -154,7 +168,12 @@ func localOffer(r storage.Reader, p *registry.Peering, agentID string) (*registr
 
 // routeCustomer accepts the first terms of an offer for its customer, and warns of later ones that the
 // customer has to accept.
-func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer, a *agent.Agent, done *Added) error {
+func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer, done *Added) error {
+	a, err := c.agents.Agent(tx, o.TenantID, o.AgentID)
+	if err != nil {
+		return err
+	}
+
 	by.Editions = "" // they are the offer's
 	routeID := string(id.Route) + a.ID
 	target, err := c.routes.PutCustomerRoute(tx, by.In(o.PartnerTenantID), placement.Route{

@@ -3,6 +3,7 @@ package offer
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -127,7 +128,7 @@ func (d *Definition) validate(field string) error {
 	if !id.Valid(d.AgentID) {
 		return fault.Invalid(field+".agent_id", "%s.agent_id must be 1 to %d characters of [A-Za-z0-9._-].", field, id.MaxLen)
 	}
-	if err := cmp.Or(d.Terms.validate(field+".terms"), validJournal(field+".journal", d.Journal)); err != nil {
+	if err := cmp.Or(d.Terms.validate(field+".terms"), registry.ValidateJournal(field+".journal", d.Journal)); err != nil {
 		return err
 	}
 	if d.Announced == nil {
@@ -139,13 +140,6 @@ func (d *Definition) validate(field string) error {
 			"%s.announced.from must be a date such as 2027-03-01, or a time such as 2027-03-01T12:00:00Z.", field)
 	}
 	return d.Announced.Terms.validate(field + ".announced.terms")
-}
-
-func validJournal(field, journal string) error {
-	if !slices.Contains([]string{"", registry.JournalWithheld, registry.JournalFull}, journal) {
-		return fault.Invalid(field, "%s must be \"full\" or \"withheld\".", field)
-	}
-	return nil
 }
 
 func offerField(i int) string { return fmt.Sprintf("grant.offers[%d]", i) }
@@ -170,7 +164,7 @@ func (d *GrantDefinition) validate() error {
 	if len(slices.Compact(slices.Sorted(slices.Values(d.Agents)))) < len(d.Agents) {
 		return fault.Invalid("grant.agents", "grant.agents must not name an agent twice.")
 	}
-	return cmp.Or(validJournal("grant.journal", d.Journal), tenancy.CheckManagedBy("grant.managed_by", d.ManagedBy))
+	return cmp.Or(registry.ValidateJournal("grant.journal", d.Journal), tenancy.CheckManagedBy("grant.managed_by", d.ManagedBy))
 }
 
 func errTooManyOffers() error {
@@ -184,6 +178,13 @@ func (d *GrantDefinition) offerOf(agentID string) *Definition {
 		return nil
 	}
 	return &d.Offers[i]
+}
+
+func (d *GrantDefinition) offeredAgents() (agentIDs []string) {
+	for _, o := range d.Offers {
+		agentIDs = append(agentIDs, o.AgentID)
+	}
+	return agentIDs
 }
 
 // defaultJournal returns the journal of a grant that names none. It shows work only if every agent has
@@ -200,7 +201,7 @@ func (d *GrantDefinition) coversAllAgents() bool {
 	return slices.Contains(d.Agents, registry.AllAgents)
 }
 
-// renamed returns err with the prefix of its field replaced, so that it names a field of a definition.
+// renamed returns err with the beginning of its field replaced, if that matches the regular expression prefix.
 func renamed(err error, prefix, replacement string) error {
 	if err == nil {
 		return nil
@@ -208,9 +209,9 @@ func renamed(err error, prefix, replacement string) error {
 
 	f := fault.Of(err)
 	field, _ := f.Details["field"].(string)
-	rest, found := strings.CutPrefix(field, prefix)
-	if !found {
+	found := regexp.MustCompile("^" + prefix).FindString(field)
+	if found == "" {
 		return err
 	}
-	return fault.New(f.Code, "%s", f.Message).With("field", replacement+rest)
+	return fault.New(f.Code, "%s", f.Message).With("field", replacement+field[len(found):])
 }

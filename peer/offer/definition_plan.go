@@ -12,22 +12,34 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// PlanGrant returns what PutGrant would do: it evaluates the command on a snapshot, and discards the
-// writes. planned are the agents that the caller is going to put first.
-func (s *Seller) PlanGrant(ctx context.Context, by tenancy.Actor, put GrantPut, planned []string) (change GrantChange, err error) {
+// Planned describes the agents that the caller of a plan is going to put first.
+type Planned struct {
+	Agents []string
+	// Contacts has the contact data in their instructions, as far as the caller names it.
+	Contacts map[string][]string
+}
+
+// PlanGrant returns what PutGrant would do: it evaluates the command on a snapshot, and discards the writes.
+func (s *Seller) PlanGrant(ctx context.Context, by tenancy.Actor, put GrantPut, planned Planned) (GrantChange, error) {
 	if err := put.Grant.validate(); err != nil {
-		return change, err
+		return GrantChange{}, err
 	}
 
-	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
-		w := grantWriter{
-			Commands: s.commands, putGrantArgs: putGrantArgs{By: by.ForTenant(), GrantPut: put},
-			tx: storage.NewGroup(r, time.Now()), planned: planned,
+	w := grantWriter{Commands: s.commands, planned: planned.Agents}
+	w.putGrantArgs = putGrantArgs{By: by.ForTenant(), GrantPut: put}
+	err := s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
+		w.tx = storage.NewGroup(r, time.Now())
+		if w.Contacts, err = w.contacts(r, w.By.TenantID, put.Grant.offeredAgents(), planned); err != nil {
+			return err
 		}
-		change, err = w.put()
-		return err
+		return w.put()
 	})
-	return change, err
+	if err != nil {
+		return GrantChange{}, err
+	}
+
+	w.reviewContacts()
+	return w.change, nil
 }
 
 // Writes reports whether the put changes anything.
@@ -53,18 +65,9 @@ func (w *grantWriter) review() error {
 		}
 	}
 
-	if missing := w.next.MissingScope(); missing != "" && len(w.Grant.Offers) > 0 {
-		report := w.notice
-		if w.former.sellsRuns() {
-			report = w.warn
-		}
-		report("The buyer can't use the offers, because grant.scopes lacks %s.", missing)
-	}
+	w.reviewStops()
 
 	for _, d := range w.Grant.Offers {
-		if d.Journal == registry.JournalFull && w.next.Withholds() {
-			w.notice("The journal of %s stays withheld, because the grant's journal is withheld.", d.AgentID)
-		}
 		if w.former.offerOf(d.AgentID) != nil {
 			continue
 		}

@@ -72,7 +72,7 @@ func getGrant(r storage.Reader, tenantID, grantID string) (*storedGrant, error) 
 
 func readGrant(r storage.Reader, p *registry.Peering, tenantID, partnerID string) (*storedGrant, error) {
 	s := &storedGrant{peering: *p, grant: registry.Grant{TenantID: partnerID, LocalTenantID: tenantID}}
-	if g, found := p.Export(partnerID); found {
+	if g, found := p.Export(partnerID); found && g.LocalTenantID == tenantID {
 		s.grant = g
 		s.exists = true
 	}
@@ -81,9 +81,7 @@ func readGrant(r storage.Reader, p *registry.Peering, tenantID, partnerID string
 	if err != nil {
 		return nil, err
 	}
-	s.offers = slices.DeleteFunc(offers, func(o registry.Offer) bool {
-		return o.PartnerTenantID != partnerID || o.TenantID != tenantID
-	})
+	s.offers = slices.DeleteFunc(offers, func(o registry.Offer) bool { return !o.Under(&s.grant) })
 	slices.SortFunc(s.offers, func(a, b registry.Offer) int { return strings.Compare(a.AgentID, b.AgentID) })
 
 	s.set, err = s.grant.ManagedBy(r, p.ID)
@@ -94,7 +92,12 @@ func (s *storedGrant) id() string { return s.peering.Organization + "/" + s.gran
 
 // edition changes with the grant and its offers, but not with the peering's other grants.
 func (s *storedGrant) edition() string {
-	sum := sha256.Sum256(rawjson.MustMarshal([]any{s.peering.ID, s.grant, s.offers, s.set}))
+	offers := slices.Clone(s.offers)
+	for i := range offers {
+		offers[i].Contacts = nil // a viewer could test guesses against the hash; UpdatedAt changes with them
+	}
+
+	sum := sha256.Sum256(rawjson.MustMarshal([]any{s.peering.ID, s.grant, offers, s.set}))
 	return hex.EncodeToString(sum[:16])
 }
 
@@ -194,10 +197,33 @@ func (f freeAgents) bypass(r storage.Reader, o *registry.Offer) (bool, error) {
 	return f[o.AgentID], err
 }
 
-// canonicalGrant is showGrant without the scopes if those follow from the offers, and with KeepGrant
-// wherever the tenant's other grants need it.
-func (c *Commands) canonicalGrant(r storage.Reader, s *storedGrant, free freeAgents, now time.Time) (*GrantDefinition, error) {
+// editableGrant is showGrant without the scopes if those follow from the offers.
+func (c *Commands) editableGrant(r storage.Reader, s *storedGrant, now time.Time) (*GrantDefinition, error) {
 	d, err := c.showGrant(r, s, now)
+	if err != nil {
+		return nil, err
+	}
+
+	derived := s.grant
+	derived.Scopes = registry.OfferScopes()
+	for _, defined := range d.Offers {
+		o := s.offerOf(defined.AgentID)
+		needs, err := c.needsOf(r, &derived, o, o.ShareMemory)
+		if err != nil {
+			return nil, err
+		}
+		derived.Scopes = append(derived.Scopes, needs.scopes...)
+	}
+
+	if slices.Equal(sortedScopes(derived.Scopes), d.Scopes) {
+		d.Scopes = nil
+	}
+	return d, nil
+}
+
+// canonicalGrant is editableGrant with KeepGrant wherever the tenant's other grants need it.
+func (c *Commands) canonicalGrant(r storage.Reader, s *storedGrant, free freeAgents, now time.Time) (*GrantDefinition, error) {
+	d, err := c.editableGrant(r, s, now)
 	if err != nil {
 		return nil, err
 	}
@@ -209,20 +235,6 @@ func (c *Commands) canonicalGrant(r storage.Reader, s *storedGrant, free freeAge
 			return nil, err
 		}
 		defined.KeepGrant = defined.KeepGrant || bypassed
-	}
-
-	derived := s.grant
-	derived.Scopes = registry.OfferScopes()
-	for _, defined := range d.Offers {
-		needed, err := c.scopesFor(r, &derived, s.offerOf(defined.AgentID))
-		if err != nil {
-			return nil, err
-		}
-		derived.Scopes = append(derived.Scopes, needed...)
-	}
-
-	if slices.Equal(sortedScopes(derived.Scopes), d.Scopes) {
-		d.Scopes = nil
 	}
 	return d, nil
 }

@@ -1,6 +1,17 @@
 package offer
 
-import "github.com/nexixai/agentos/peer/registry"
+import (
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+)
 
-// KeepSharing applies a put that says nothing about o's consent to share memory.
-func KeepSharing(o *registry.Offer, used []string) { share(o, used, kept) }
+// PutAgain returns what a request that names no setting makes of an offer.
+func PutAgain(tx storage.Tx, agents *agent.Commands, o *registry.Offer) (*registry.Offer, error) {
+	w := grantWriter{Commands: &Commands{agents: agents}, tx: tx, former: new(storedGrant), partial: true}
+	w.request = &Request{AgentID: o.AgentID}
+	if err := w.apply(new(addArgs), o); err != nil {
+		return nil, err
+	}
+	return w.defineOffer(&w.Grant.Offers[0], o)
+}

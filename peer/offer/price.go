@@ -1,7 +1,6 @@
 package offer
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 	"time"
@@ -13,9 +12,10 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// SentPrice is what a request says about the price, as it was sent.
-type SentPrice struct {
-	Terms SentAmounts `json:"terms"`
+// Sent has the fields of a request whose zero values differ from an omission.
+type Sent struct {
+	KeepGrant *bool       `json:"keep_grant"`
+	Terms     SentAmounts `json:"terms"`
 	// Announced is set if the request keeps the announced price.
 	Announced *registry.AnnouncedTerms `json:"announced"`
 }
@@ -31,7 +31,7 @@ type SentAmounts struct {
 func (a *SentAmounts) namesPrice() bool { return a.Fee != nil || a.Input != nil || a.Output != nil }
 
 // changesAnnounced reports whether the request has an announced price that the stored offer lacks.
-func (p *SentPrice) changesAnnounced(stored *registry.Offer) bool {
+func (p *Sent) changesAnnounced(stored *registry.Offer) bool {
 	if p.Announced == nil {
 		return false
 	}
@@ -44,14 +44,21 @@ func (p *SentPrice) changesAnnounced(stored *registry.Offer) bool {
 // protectPrice keeps the price of the stored offer if the request's terms name none, and refuses terms
 // that omit a part of that price. The command can't do so, because its terms have all amounts. The
 // command becomes conditional on the offer that was read.
-func (s *Seller) protectPrice(ctx context.Context, args *addArgs) error {
-	req := &args.Request
+func (a *addArgs) protectPrice(r storage.Reader) error {
+	req := &a.Request
 	if req.Sent == nil || (req.Terms == nil && req.Sent.Announced == nil) {
 		return nil
 	}
 
 	sent := &req.Sent.Terms
-	stored, toCustomer, err := s.storedOffer(ctx, req, args.PeeringID)
+	p, err := registry.GetPeering(r, a.PeeringID)
+	if err != nil && !fault.Is(err, fault.NotFound) { // a local peering need not exist yet
+		return err
+	}
+	toCustomer := p.Local.Customer || req.CustomerID != ""
+
+	grant := registry.Grant{TenantID: req.PartnerTenantID, LocalTenantID: req.TenantID}
+	stored, err := registry.GetOffer(r, a.PeeringID, &grant, req.AgentID)
 	switch {
 	case err != nil:
 		return err
@@ -66,12 +73,12 @@ func (s *Seller) protectPrice(ctx context.Context, args *addArgs) error {
 		return nil
 	}
 
-	if args.By.Editions == "" {
-		args.By.Editions = tenancy.Edition(stored.UpdatedAt)
+	if a.By.Editions == "" {
+		a.By.Editions = tenancy.Edition(stored.UpdatedAt)
 	}
 
 	keepsAnnounced := !sent.namesPrice() || req.Sent.Announced != nil
-	args.KeepsAnnounced = keepsAnnounced && req.From.IsZero()
+	a.KeepsAnnounced = keepsAnnounced && req.From.IsZero()
 
 	present := stored.At(time.Now()).Terms
 	if sent.namesPrice() {
@@ -87,26 +94,6 @@ func (s *Seller) protectPrice(ctx context.Context, args *addArgs) error {
 	}
 	req.Terms = &terms
 	return nil
-}
-
-// storedOffer returns the offer that a request changes, or nil, and whether its buyer is a customer.
-func (s *Seller) storedOffer(ctx context.Context, req *Request, peeringID string) (o *registry.Offer, toCustomer bool, err error) {
-	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
-		p, err := registry.GetPeering(r, peeringID)
-		if fault.Is(err, fault.NotFound) {
-			toCustomer = req.CustomerID != ""
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-
-		toCustomer = p.IsLocal() && p.Local.Customer
-		grant := registry.Grant{TenantID: req.PartnerTenantID, LocalTenantID: req.TenantID}
-		o, err = registry.GetOffer(r, p.ID, &grant, req.AgentID)
-		return err
-	})
-	return o, toCustomer, err
 }
 
 // checkDropped refuses terms that omit a part of the present price. A fee of 0 alone makes an offer free.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/cardtext"
@@ -39,13 +38,13 @@ type Request struct {
 	Terms   *negotiation.Terms `json:"terms"`
 	From    time.Time          `json:"from"`
 	Journal string             `json:"journal"`
-	// Sent, if set, tells the amounts of Terms that are 0 from those that were omitted.
-	Sent *SentPrice `json:"-"`
+	// Sent, if set, tells zero values from omitted fields.
+	Sent *Sent `json:"-"`
 	// Budget and MaxRunCostUSD are set in the grant, unless they are nil.
-	Budget        *Budget  `json:"budget"`
-	MaxRunCostUSD *float64 `json:"max_run_cost_usd"`
-	ShareMemory   bool     `json:"share_memory"`
-	KeepGrant     bool     `json:"keep_grant"`
+	Budget        *quota.GrantBudget `json:"budget"`
+	MaxRunCostUSD *float64           `json:"max_run_cost_usd"`
+	ShareMemory   bool               `json:"share_memory"`
+	KeepGrant     bool               `json:"keep_grant"`
 	// EndSharing withdraws the consent of an earlier ShareMemory, whose false means to keep it.
 	EndSharing bool `json:"end_sharing,omitempty"`
 	// FollowRetention is nil to keep the offer's. It is then true if the offer creates its customer.
@@ -56,31 +55,6 @@ type Request struct {
 	Stream      *bool `json:"stream,omitempty"`
 	// Pseudonymous is set in the local peering, unless it is nil.
 	Pseudonymous *bool `json:"pseudonymous,omitempty"`
-}
-
-// Budget is a quota.GrantBudget in a request, where a missing amount must not pass for zero.
-type Budget struct {
-	MaxCostUSD *float64 `json:"max_cost_usd"`
-	Window     string   `json:"window"`
-	LowerCap   *bool    `json:"lower_cap,omitempty"`
-}
-
-// validateCosts checks the limits that r sets in the grant.
-func (r *Request) validateCosts() error {
-	if r.MaxRunCostUSD != nil {
-		if err := quota.ValidateUSD("offer.max_run_cost_usd", *r.MaxRunCostUSD); err != nil {
-			return err
-		}
-	}
-	switch b := r.Budget; {
-	case b == nil:
-		return nil
-	case b.MaxCostUSD == nil:
-		return fault.Invalid("offer.budget.max_cost_usd", "offer.budget must include max_cost_usd.")
-	case !quota.ValidWindow(b.Window):
-		return fault.Invalid("offer.budget.window", "offer.budget.window must be minute, hour, day or month.")
-	}
-	return quota.ValidateUSD("offer.budget.max_cost_usd", *r.Budget.MaxCostUSD)
 }
 
 // normalize fills in defaults and validates r. Errors name the field.
@@ -98,8 +72,6 @@ func (r *Request) normalize() error {
 	case r.ModelRef != "" && !agent.ValidModelRef(r.ModelRef):
 		return fault.Invalid("offer.model_ref",
 			"offer.model_ref must be tier:fast, tier:balanced, tier:premium, a model id or BACKEND/MODEL.")
-	case !slices.Contains([]string{"", registry.JournalWithheld, registry.JournalFull}, r.Journal):
-		return fault.Invalid("offer.journal", "The offer's \"journal\" field must be \"full\" or \"withheld\".")
 	case r.ShareMemory && r.EndSharing:
 		return fault.Invalid("offer.end_sharing", "end_sharing and share_memory must not both be true.")
 	case r.Terms == nil && !r.From.IsZero():
@@ -112,18 +84,13 @@ func (r *Request) normalize() error {
 			return fault.Invalid("offer."+f[0], "%s must be 1 to %d characters of [A-Za-z0-9._-].", f[0], id.MaxLen)
 		}
 	}
-	if r.Budget != nil && r.Budget.LowerCap == nil {
-		r.Budget = &Budget{MaxCostUSD: r.Budget.MaxCostUSD, Window: r.Budget.Window, LowerCap: new(true)}
-	}
-	if err := r.validateCosts(); err != nil || r.Terms == nil {
+	if err := registry.ValidateJournal("offer.journal", r.Journal); err != nil || r.Terms == nil {
 		return err
 	}
-	t := *r.Terms
-	t.Cap, r.Terms = cmp.Or(t.Cap, t.DefaultCap()), &t
-	if err := t.Validate(); err != nil {
-		return fault.Invalid("offer.terms", "The offer's terms are invalid: %v.", err)
-	}
-	return nil
+
+	terms := Terms(*r.Terms)
+	r.Terms = new(terms.stored())
+	return terms.validate("offer.terms")
 }
 
 // DerivedAgentID returns the default id of the agent that stands for a tool or a model.
@@ -155,6 +122,7 @@ type Listed struct {
 func listed(o registry.Offer, p *registry.Peering, now time.Time) Listed {
 	l := Listed{Offer: o, Granted: o.GrantedBy(p), Pseudonymous: p.Pseudonymous}
 	l.Conditions = o.At(now)
+	l.Contacts = nil // only a put lists them, because viewers read offers, but not instructions
 	l.FixedSchema = new(o.FixesSchema())
 	if p.TrustDomain != "" {
 		l.BoundPartner = caller.PartnerValue(p.TrustDomain, o.PartnerTenantID)
@@ -183,22 +151,24 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 		return nil, 0, err
 	}
 	args := addArgs{By: by.ForPlatform(), Request: req, PseudonymKey: rand.Text()}
-	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
+	args.EndsKeepGrant = req.Sent != nil && req.Sent.KeepGrant != nil && !req.KeepGrant
+	err := s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
 		if _, err := tenancy.GetTenant(r, req.TenantID); fault.Is(err, fault.NotFound) {
 			return fault.New(fault.NotFound, "There is no tenant %s.", req.TenantID).With("field", "offer.tenant_id")
 		} else if err != nil {
 			return err
 		}
 
-		peeringID, err := req.peeringID(r)
-		args.PeeringID = peeringID
-		return err
+		if args.PeeringID, err = req.peeringID(r); err != nil {
+			return err
+		}
+		if args.Contacts, err = s.commands.contacts(r, req.TenantID, []string{req.AgentID}, Planned{}); err != nil {
+			return err
+		}
+		return args.protectPrice(r)
 	})
 	if err == nil {
 		args.Agent, err = s.agentFor(ctx, &req)
-	}
-	if err == nil {
-		err = s.protectPrice(ctx, &args)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -398,39 +368,4 @@ func errNoPrice() error {
 	return fault.Invalid("offer.terms",
 		"A new offer to a customer must have a price in offer.terms (--per-run). To make it free, set per_run_usd "+
 			"to 0 (--per-run 0).")
-}
-
-// checkPrice refuses an offer that would earn nothing by an oversight.
-func (r *Request) checkPrice(p *registry.Peering, a *agent.Agent, isNew bool) error {
-	onlyTokens := r.Terms.Priced() && r.Terms.Fee == 0
-
-	switch {
-	case isNew && p.Local.Customer && r.Terms == nil:
-		return errNoPrice()
-	case onlyTokens && a.OnlyTool != "":
-		return fault.Invalid("offer.terms.per_run_usd",
-			"The offer must have a price per run (--per-run): %s calls no model, so token prices earn nothing.", a.ID)
-	}
-	return nil
-}
-
-// checkRoom refuses new terms, or a new limit of the grant, under which every run would fail.
-func (r *Request) checkRoom(o *registry.Offer, g *registry.Grant, a *agent.Agent) error {
-	if r.Terms == nil && r.MaxRunCostUSD == nil {
-		return nil
-	}
-	terms := cmp.Or(r.Terms, &o.Terms)
-	price, tokens := bill.Price{Terms: *terms, Limit: terms.Cap}, int64(1)
-	if most := g.MaxRunCost(); most != nil {
-		price.Limit = min(price.Limit, negotiation.Amount(quota.NUSD(*most)))
-	}
-	if a.OnlyTool != "" { // it asks no model
-		tokens = 0
-	}
-	if !price.Charge(tokens, tokens, true).Capped {
-		return nil
-	}
-	return fault.Invalid("offer.terms",
-		"Cannot offer the agent at %s: every run would exceed the per-run cost limit of %v. Raise --cap or --max-run-cost.",
-		terms.Price(), price.Limit)
 }

@@ -1,13 +1,16 @@
 package registry
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// The functions of this file change one grant of a peering, as parts of a command.
+// The functions of this file change the grants of a peering, as parts of a command.
 
 // PeeringsInto returns the live peerings with other clusters that have a grant into a tenant.
 func PeeringsInto(r storage.Reader, tenantID string) ([]Peering, error) {
@@ -16,8 +19,12 @@ func PeeringsInto(r storage.Reader, tenantID string) ([]Peering, error) {
 	return slices.DeleteFunc(found, func(p Peering) bool { return !p.Live() || !slices.ContainsFunc(p.Exports, into) }), err
 }
 
-// exportsWith returns the exports of p, with g in place of the grant for the same tenant.
-func (p *Peering) exportsWith(g Grant) []Grant {
+// CheckGrant refuses a grant that is about to be stored in p, if the grant doesn't fit its offers.
+// field is the grant's path in errors. The package that writes offers declares one in the registry.
+type CheckGrant func(tx storage.Tx, p *Peering, g *Grant, field string) error
+
+// ExportsWith returns the exports of p, with g in place of the grant for the same tenant.
+func (p *Peering) ExportsWith(g Grant) []Grant {
 	exports := slices.Clone(p.Exports)
 	i := slices.IndexFunc(exports, func(old Grant) bool { return old.TenantID == g.TenantID })
 	if i < 0 {
@@ -28,45 +35,52 @@ func (p *Peering) exportsWith(g Grant) []Grant {
 	return exports
 }
 
-// ChooseScopes adapts the partner's private memory to the scopes that the operator has given g. It
-// must precede PutGrant.
-func ChooseScopes(tx storage.Tx, p *Peering, g Grant) error {
-	return updateMemory(tx, p.ID, p.exportsWith(g))
-}
-
-// PutGrant creates or replaces one grant of p. It refuses a grant that newly gives away an agent
-// which is offered to others, so the grant's own offers must be stored first.
-func PutGrant(tx storage.Tx, by tenancy.By, p *Peering, g Grant) error {
-	if _, err := protectOffers(tx, &PeeringChange{PeeringID: p.ID, Grants: []Grant{g}}); err != nil {
-		return err
+// PutGrants replaces the grants of p, and is the only function that writes grants. It refuses a grant
+// that newly gives away an agent which is offered to others, so new offers must be stored first.
+func PutGrants(tx storage.Tx, by tenancy.By, p *Peering, exports []Grant) (none Peering, err error) {
+	if err := ValidateExports(exports); err != nil {
+		return none, err
 	}
-	return putGrant(tx, by, p, g)
-}
-
-// DeleteGrant deletes the grant of p for one of the partner's tenants, and leaves the others as they are.
-func DeleteGrant(tx storage.Tx, by tenancy.By, p *Peering, theirTenant string) error {
-	exports := slices.DeleteFunc(slices.Clone(p.Exports), func(g Grant) bool { return g.TenantID == theirTenant })
-	if err := updateMemory(tx, p.ID, exports); err != nil {
-		return err
+	if err := p.protectOffers(tx, exports); err != nil {
+		return none, err
 	}
 	if err := p.leaveSets(tx, exports); err != nil {
-		return err
+		return none, err
 	}
-	return replaceExports(tx, by, p.ID, exports)
+
+	change := PeeringChange{PeeringID: p.ID, By: by}
+	return set(tx, &change, "peering.exports", func(p *Peering) *[]Grant { return &p.Exports }, exports)
 }
 
-// putGrant creates or replaces one grant of p, and leaves the others as they are, also those into
-// tenants that have been deleted.
-func putGrant(tx storage.Tx, by tenancy.By, p *Peering, g Grant) error {
-	exports := p.exportsWith(g)
+// setExports sets what the other organisation may do here. An invited peering may be given exports
+// before it is accepted.
+func setExports(tx storage.Tx, c PeeringChange, checks []CheckGrant) (none Peering, err error) {
+	exports := c.grants()
 	if err := ValidateExports(exports); err != nil {
-		return err
+		return none, err
 	}
-	return replaceExports(tx, by, p.ID, exports)
-}
+	p, err := GetPeering(tx, c.PeeringID)
+	if err != nil {
+		return none, err
+	}
 
-func replaceExports(tx storage.Tx, by tenancy.By, peeringID string, exports []Grant) error {
-	change := PeeringChange{PeeringID: peeringID, By: tenancy.By{Principal: by.Principal, CorrelationID: by.CorrelationID}}
-	_, err := set(tx, &change, "peering.exports", func(p *Peering) *[]Grant { return &p.Exports }, exports)
-	return err
+	for i := range exports {
+		g := &exports[i]
+		_, err := tenancy.GetTenant(tx, g.LocalTenantID)
+		if fault.Is(err, fault.NotFound) {
+			return none, fault.Invalid(grantField("exports", i, "local_tenant_id"), "There is no tenant %q in this cluster.",
+				g.LocalTenantID)
+		}
+		for _, check := range checks {
+			err = cmp.Or(err, check(tx, &p, g, fmt.Sprintf("exports[%d]", i)))
+		}
+		if err != nil {
+			return none, err
+		}
+	}
+
+	if err := p.ChooseScopes(tx, exports); err != nil {
+		return none, err
+	}
+	return PutGrants(tx, c.By, &p, exports)
 }

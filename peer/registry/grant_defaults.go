@@ -37,6 +37,9 @@ func (p *Peering) complete(g *Grant, agentsField string) error {
 		g.Scopes = base.Scopes
 	}
 
+	if g.Quotas != nil && *g.Quotas == (GrantQuotas{}) {
+		g.Quotas = nil
+	}
 	g.completeBudget(base.Budget())
 
 	needsAgents := isNew && slices.Contains(g.Scopes, tenancy.RunsCreate)

@@ -157,6 +157,9 @@ func ValidateExports(grants []Grant) error {
 			maxExports>>10).Because(err)
 	}
 	for i := range grants {
+		if err := ValidateJournal(grantField("exports", i, "journal"), grants[i].Journal); err != nil {
+			return err
+		}
 		for _, s := range grants[i].Scopes {
 			if !slices.Contains(grantable[:], s) {
 				return fault.Invalid(grantField("exports", i, "scopes"),
@@ -236,6 +239,14 @@ const (
 	JournalWithheld = "withheld"
 )
 
+// ValidateJournal validates the journal of a grant or an offer that an operator gives.
+func ValidateJournal(field, journal string) error {
+	if !slices.Contains([]string{"", JournalWithheld, JournalFull}, journal) {
+		return fault.Invalid(field, "The field \"journal\" must be \"full\" or \"withheld\".")
+	}
+	return nil
+}
+
 // Withholds reports whether the grant hides the host's work from the caller.
 func (g *Grant) Withholds() bool { return g.Journal != "" && g.Journal != JournalFull }
 
@@ -259,16 +270,4 @@ func (g *Grant) ShowsAnyWork(offers []OfferSummary) bool {
 	withheld := g.WithheldAgents(offers)
 	shown := func(agentID string) bool { return !slices.Contains(withheld, agentID) }
 	return g.Agents == nil || slices.ContainsFunc(g.Agents, shown)
-}
-
-// checkJournals validates the journal setting of exports.
-func checkJournals(exports []Grant) error {
-	for i := range exports {
-		switch exports[i].Journal {
-		case "", JournalFull, JournalWithheld:
-		default:
-			return fault.Invalid(grantField("exports", i, "journal"), "The grant's \"journal\" field must be \"full\" or \"withheld\".")
-		}
-	}
-	return nil
 }

@@ -8,22 +8,6 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// PutOffer stores an offer, and g as the partner's grant in p. It must be part of a command.
-func PutOffer(tx storage.Tx, by tenancy.By, p *Peering, o *Offer, g Grant) error {
-	others, err := ListOffers(tx, p.ID)
-	if err != nil {
-		return err
-	}
-	if len(others) >= MaxOffers && !slices.ContainsFunc(others, func(other Offer) bool { return other.ID == o.ID }) {
-		return fault.New(fault.Conflict, "The limit of %d offers to %s has been reached; delete an offer first.",
-			MaxOffers, p.Organization)
-	}
-	if err := o.Put(tx, by); err != nil {
-		return err
-	}
-	return putGrant(tx, by, p, g)
-}
-
 // Put stores an offer, and leaves its grant as it is. It must be part of a command.
 func (o *Offer) Put(tx storage.Tx, by tenancy.By) error {
 	tx.Set(offerIndex+o.Position(), nil)
@@ -39,37 +23,6 @@ func (o *Offer) Withdraw(tx storage.Tx, by tenancy.By) error {
 		return err
 	}
 	return o.keepPrivateMemory(tx)
-}
-
-// RemoveOffer deletes an offer, and takes its agent out of the partner's grant. The grant itself
-// stays, because the partner follows its open runs under it. It must be part of a command.
-func RemoveOffer(tx storage.Tx, by tenancy.By, o *Offer) error {
-	if err := o.delete(tx, by); err != nil {
-		return err
-	}
-	p, err := GetPeering(tx, o.PeeringID)
-	if err != nil {
-		return err
-	}
-	g, ok := p.Export(o.PartnerTenantID)
-	if !ok || g.LocalTenantID != o.TenantID {
-		return nil
-	}
-	if err := o.keepPrivateMemory(tx); err != nil || g.Agents == nil {
-		return err
-	}
-
-	g.Agents = slices.DeleteFunc(slices.Clone(g.Agents), func(agentID string) bool { return agentID == o.AgentID })
-	return putGrant(tx, by, &p, g)
-}
-
-// Withhold changes a stored offer so that it withholds its journal. It must be part of a command.
-func (o *Offer) Withhold(tx storage.Tx, by tenancy.By) error {
-	o.Journal, o.UpdatedAt = JournalWithheld, tx.Now()
-	if err := o.Save(tx); err != nil {
-		return err
-	}
-	return o.audit(tx, by, "offer.put")
 }
 
 func (o *Offer) delete(tx storage.Tx, by tenancy.By) error {
@@ -112,44 +65,42 @@ func deleteOffers(tx storage.Tx, by tenancy.By, peeringID string) error {
 	return err
 }
 
-// protectOffers returns the exports that c may set. It refuses those that newly give away an agent
-// that is offered at a price or with a withheld journal. A grant with such an offer that says
-// nothing about its journal keeps withholding it.
-func protectOffers(r storage.Reader, c *PeeringChange) ([]Grant, error) {
-	p, err := GetPeering(r, c.PeeringID)
+// protectOffers refuses exports that newly give away an agent which is offered at a price or with a
+// withheld journal.
+func (p *Peering) protectOffers(r storage.Reader, exports []Grant) error {
+	own, err := ListOffers(r, p.ID)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	exports, byTenant := slices.Clone(c.grants()), make(map[string][]Offer)
+
 	for i := range exports {
 		g := &exports[i]
-		offers, read := byTenant[g.LocalTenantID]
-		if !read {
-			if offers, err = TenantOffers(r, g.LocalTenantID, ""); err != nil {
-				return nil, err
-			}
-			byTenant[g.LocalTenantID] = offers
+		former, _ := p.Export(g.TenantID)
+		couldRun := former.LocalTenantID == g.LocalTenantID && former.MissingScope() == ""
+		becomesFree := func(agentID string) bool {
+			ranBefore := couldRun && former.Allows(agentID)
+			hasOffer := func(o Offer) bool { return o.AgentID == agentID && o.Under(g) }
+			return g.Allows(agentID) && !ranBefore && !slices.ContainsFunc(own, hasOffer)
 		}
-		former, had := p.Export(g.TenantID)
-		had = had && former.LocalTenantID == g.LocalTenantID
-		own := make(map[string]bool) // the agents that are offered under g
-		for j := range offers {
-			if o := &offers[j]; o.PeeringID == p.ID && o.PartnerTenantID == g.TenantID {
-				own[o.AgentID] = true
-				if had && g.Journal == "" && o.Journal == JournalWithheld {
-					g.Journal = former.Journal
-				}
-			}
+
+		// A tenant may have thousands of offers to customers, so they are read only if necessary.
+		gainsAll := g.Agents == nil && becomesFree(AllAgents)
+		gains := gainsAll || slices.ContainsFunc(g.Agents, becomesFree)
+		if !gains || g.MissingScope() != "" {
+			continue
 		}
-		for j := range offers {
-			o := &offers[j]
-			before := had && former.MissingScope() == "" && former.Allows(o.AgentID)
-			if o.Restrictive() && !o.KeepGrant && !own[o.AgentID] && !before && g.MissingScope() == "" && g.Allows(o.AgentID) {
-				return nil, errGivesAway(&p, g, o).With("field", grantField("exports", i, "agents"))
+
+		offers, err := TenantOffers(r, g.LocalTenantID, "")
+		if err != nil {
+			return err
+		}
+		for _, o := range offers {
+			if o.Restrictive() && !o.KeepGrant && becomesFree(o.AgentID) {
+				return errGivesAway(p, g, &o).With("field", grantField("exports", i, "agents"))
 			}
 		}
 	}
-	return exports, nil
+	return nil
 }
 
 func errGivesAway(p *Peering, g *Grant, o *Offer) *fault.Error {

@@ -151,21 +151,18 @@ func (g *Grant) resemblesOffer() bool {
 	return !slices.ContainsFunc(OfferScopes(), lacks) && !slices.ContainsFunc(g.Scopes, IsMemoryScope)
 }
 
-// updateMemory gives private memory to the new grants that resemble an offer's. It ends the private
+// ChooseScopes adapts private memory to the scopes that an operator has chosen, and must precede
+// PutGrants. It gives private memory to the new grants that resemble an offer's. It ends the private
 // memory of the grants that get other memory scopes from the new exports, or lose one of the OfferScopes.
-func updateMemory(tx storage.Tx, peeringID string, exports []Grant) error {
-	before, err := GetPeering(tx, peeringID)
-	if err != nil {
-		return err
-	}
-	kept, err := readGrantMemory(tx, peeringID)
+func (p *Peering) ChooseScopes(tx storage.Tx, exports []Grant) error {
+	kept, err := readGrantMemory(tx, p.ID)
 	if err != nil {
 		return err
 	}
 
 	next := grantMemory{}
 	for _, g := range exports {
-		former, _ := before.Export(g.TenantID)
+		former, _ := p.Export(g.TenantID)
 		change := compareGrants(former, g)
 
 		tracked := kept[g.TenantID] != memoryByGrant || change.memoryRemoved
@@ -176,11 +173,11 @@ func updateMemory(tx storage.Tx, peeringID string, exports []Grant) error {
 			next[g.TenantID] = change.apply(kept[g.TenantID])
 		}
 	}
-	if err := next.save(tx, peeringID); err != nil {
+	if err := next.save(tx, p.ID); err != nil {
 		return err
 	}
 
-	return next.updateOffers(tx, &before, &Peering{Exports: exports})
+	return next.updateOffers(tx, p, &Peering{Exports: exports})
 }
 
 // updateOffers makes the offers of a peering follow their grants, whose rights are in m.

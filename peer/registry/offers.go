@@ -44,6 +44,9 @@ type Offer struct {
 	// PrivateMemory is true while the partner's runs may use private memory without the grant's memory
 	// scopes, and false once the operator has removed one of those. With nil, the grant alone decides.
 	PrivateMemory *bool `json:"private_memory,omitempty"`
+	// Contacts are the values of the agent's instructions that the last put has listed, and that the
+	// buyer may therefore read. They are sorted.
+	Contacts []string `json:"contacts,omitempty"`
 	// ShareMemory and KeepGrant record what the operator has confirmed.
 	ShareMemory bool      `json:"share_memory,omitempty"`
 	KeepGrant   bool      `json:"keep_grant,omitempty"`
@@ -113,6 +116,11 @@ func (o *Offer) Save(tx storage.Tx) error { return jsonkv.Set(tx, o.key(), o) }
 // Position returns o's place in lists.
 func (o *Offer) Position() string {
 	return o.PeeringID + "/" + o.PartnerTenantID + "/" + o.AgentID + "/" + o.TenantID
+}
+
+// Under reports whether o is between the two tenants of g.
+func (o *Offer) Under(g *Grant) bool {
+	return o.PartnerTenantID == g.TenantID && o.TenantID == g.LocalTenantID
 }
 
 // GrantedBy reports whether p lets the partner run the offered agent.

@@ -52,7 +52,6 @@ func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 		Invite:       storage.Define(reg, "peering.invite", invite),
 		Join:         storage.Define(reg, "peering.join", joinPeering),
 		Accept:       storage.Define(reg, "peering.accept", accept),
-		SetExports:   storage.Define(reg, "peering.exports", setExports),
 		SetAddresses: storage.Define(reg, "peering.addresses", setAddresses),
 		SetCA:        storage.Define(reg, "peering.ca", setPeeringCA),
 
@@ -60,6 +59,9 @@ func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 		PutRequest:      storage.Define(reg, "peering.request", putRequest),
 		DeclineRequests: storage.Define(reg, "peering.decline", declineRequests),
 	}
+	c.SetExports = storage.Define(reg, "peering.exports", func(tx storage.Tx, change PeeringChange) (Peering, error) {
+		return setExports(tx, change, storage.Declared[CheckGrant](reg))
+	})
 	c.SetState = storage.Define(reg, "peering.state", c.setState)
 	c.Reattach = storage.Define(reg, "peering.reattach", c.reattach)
 	return c
@@ -190,42 +192,6 @@ type PeeringChange struct {
 	Grants    []Grant    `json:"grants,omitempty"`
 	Addresses []string   `json:"addresses,omitempty"`
 	By        tenancy.By `json:"by"`
-}
-
-// setExports sets what the other organisation may do here. An invited peering may be given exports before it is accepted.
-func setExports(tx storage.Tx, c PeeringChange) (Peering, error) {
-	if err := ValidateExports(c.Grants); err != nil {
-		return Peering{}, err
-	}
-	if err := checkJournals(c.Grants); err != nil {
-		return Peering{}, err
-	}
-	for i := range c.Grants {
-		_, err := tenancy.GetTenant(tx, c.Grants[i].LocalTenantID)
-		if fault.Is(err, fault.NotFound) {
-			return Peering{}, fault.Invalid(grantField("exports", i, "local_tenant_id"), "There is no tenant %q in this cluster.",
-				c.Grants[i].LocalTenantID)
-		}
-		if err != nil {
-			return Peering{}, err
-		}
-	}
-	exports, err := protectOffers(tx, &c)
-	if err != nil {
-		return Peering{}, err
-	}
-	if err := updateMemory(tx, c.PeeringID, exports); err != nil {
-		return Peering{}, err
-	}
-
-	before, err := GetPeering(tx, c.PeeringID)
-	if err != nil {
-		return Peering{}, err
-	}
-	if err := before.leaveSets(tx, exports); err != nil {
-		return Peering{}, err
-	}
-	return set(tx, &c, "peering.exports", func(p *Peering) *[]Grant { return &p.Exports }, exports)
 }
 
 // setImports records what we may do at the other organisation, according to that organisation.

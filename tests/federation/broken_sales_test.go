@@ -38,7 +38,7 @@ func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // sell defines agt_s with the given JSON members, and has the buyer accept its offer.
 func (s *shop) sell(t *testing.T, members string) {
 	t.Helper()
-	if a := s.seller.Do(t, "PUT", "/v1/agents/agt_s", harness.JSON(`{"agent":{%s}}`, members)); a.Status/100 != 2 {
+	if a := s.seller.Do(t, "PUT", "/v1/agents/agt_s", harness.JSON(`{"agent":{"status":"active",%s}}`, members)); a.Status/100 != 2 {
 		t.Fatalf("put agt_s: %s", a.Body)
 	}
 	s.add(t, true, "agt_s", "--per-run", "0.02", "--budget", "10/month")

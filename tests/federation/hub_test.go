@@ -88,6 +88,9 @@ func (s *hubSeller) define(t *testing.T, agentID, members string) {
 	if !strings.Contains(members, "only_tool") {
 		members += `,"instructions":"Answer."`
 	}
+	if !strings.Contains(members, `"status"`) { // an inactive agent would stay so
+		members += `,"status":"active"`
+	}
 	succeed(t, s.tenant.Client, "PUT", "/v1/agents/"+agentID, harness.JSON(`{"agent":{"name":"An agent",%s}}`, members))
 }
 

@@ -72,7 +72,7 @@ func (s *changingSeller) change(t *testing.T, r *rand.Rand) string {
 
 	case kind == 6:
 		all := []string{
-			"", `{"max_concurrent_runs":0}`, `{"max_run_cost_usd":0.001}`, `{"budget":{"max_cost_usd":0.001,"window":"month"}}`,
+			"", `{"max_concurrent_runs":0}`, `{"max_run_cost_usd":0}`, `{"budget":{"max_cost_usd":0.001,"window":"month"}}`,
 		}
 		limits := all[r.IntN(len(all))]
 		s.setGrant(t, limits, limits == "")

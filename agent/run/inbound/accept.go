@@ -156,8 +156,11 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	}
 	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
 	from.FetchesResults = in.Settlement // every origin with that feature does
-	from.FixedSchema = in.Offer != nil && in.Offer.FixedSchema
-	from.Stream = in.Offer != nil && in.Offer.Stream
+	if in.Offer != nil {
+		from.FixedSchema = in.Offer.FixedSchema
+		from.Stream = in.Offer.Stream
+		from.Contacts = in.Offer.Contacts
+	}
 	from.PseudonymKey = in.PseudonymKey
 	from.LimitSources = in.sources
 	from.Onward = in.onward

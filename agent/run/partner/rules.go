@@ -69,6 +69,8 @@ type Offer struct {
 	Terms       negotiation.Terms
 	FixedSchema bool
 	Stream      bool
+	// Contacts are the values of the agent's instructions that the buyer may read.
+	Contacts []string
 }
 
 // Host has the facts under which a run is accepted.

@@ -49,6 +49,7 @@ func newJournalValues(r storage.Reader, st *state.State, a *agent.Agent) (*journ
 	}
 
 	j := &journalValues{keys: st.Keys, origin: &in.Origin, buyer: request.Buyer(a)}
+	j.buyer.Contacts = in.Contacts
 	return j, j.inherit(r, st)
 }
 

@@ -36,6 +36,8 @@ type Work struct {
 	SharedNamespaces []string
 	// FixedSchema is set for a partner's run whose answer must also fit its agent's output schema.
 	FixedSchema bool
+	// Contacts are those of the offer of the partner's run that this one is, or is below.
+	Contacts []string
 	// RefinedFees is set for a partner's run that is billed under that feature, and for the runs below it.
 	RefinedFees bool
 	// LimitSources says where the run's limits were set.
@@ -191,6 +193,7 @@ func (s *Service) readRestrictions(r storage.Reader, st *state.State, w *Work) (
 		w.PrivateMemory, w.FirstOrigin, w.AddedScopes = in.PrivateMemory, in.FirstOriginName(), in.AddedScopes
 		w.FixedSchema = in.FixedSchema && st.ParentID == ""
 		w.RefinedFees = in.RefinedFees
+		w.Contacts = in.Contacts
 	case a.Origin != "": // an orphan, which is being canceled, gets nobody's memory
 		w.PrivateMemory, w.FirstOrigin = true, a.RunID
 	}

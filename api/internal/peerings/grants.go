@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/internal/jsondiff"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/resourcekind"
-	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -84,24 +83,27 @@ func (h Handler) readGrant() (sent sentGrant, err error) {
 	return sent, err
 }
 
-// completeGrant decodes a grant with the stored limits that it omits. It also returns the stored
-// grant, or nil.
+// completeGrant decodes a grant with the stored limits and the pause that it omits. It also returns
+// the stored grant, or nil.
 func (h Handler) completeGrant(sent sentGrant) (put offer.GrantPut, stored *offer.GrantDefinition, err error) {
 	stored, err = request.StoredOrNil(h.Call, sent.id, h.services.Seller.GetGrant)
 	if err != nil {
 		return put, nil, err
 	}
 	if stored != nil {
-		sent.body = request.WithOmitted(sent.body, grantLimits{stored.Quotas, stored.MaxDataClassification})
+		kept := keptOfGrant{Quotas: stored.Quotas, MaxDataClassification: stored.MaxDataClassification}
+		if stored.Paused() {
+			kept.Scopes = stored.Scopes
+		}
+		sent.body = request.WithOmitted(sent.body, kept)
 	}
 
 	d := &put.Grant
 	if err := h.DecodePart("grant", sent.body, d); err != nil {
 		return put, nil, err
 	}
-	if lacksAmount(sent.body) {
-		return put, nil, fault.Invalid("grant.quotas.budget.max_cost_usd",
-			"grant.quotas.budget must include max_cost_usd.")
+	if err := checkAmounts(sent.body); err != nil {
+		return put, nil, err
 	}
 	if d.ID != "" && d.ID != sent.id {
 		return put, nil, fault.Invalid("grant.grant_id", "grant.grant_id must match the id in the path.")
@@ -110,17 +112,6 @@ func (h Handler) completeGrant(sent sentGrant) (put offer.GrantPut, stored *offe
 	d.ID = sent.id
 	put.Prune = sent.prune
 	return put, stored, h.CheckOwnTenant("grant.tenant_id", d.TenantID)
-}
-
-// lacksAmount reports whether a grant has a budget without an amount, which would be decoded as zero.
-func lacksAmount(grant json.RawMessage) bool {
-	var sent struct {
-		Quotas struct {
-			Budget *offer.Budget `json:"budget"`
-		} `json:"quotas"`
-	}
-	_ = strictjson.Decode(grant, &sent) // the whole grant has been decoded
-	return sent.Quotas.Budget != nil && sent.Quotas.Budget.MaxCostUSD == nil
 }
 
 // PutGrant creates or updates a grant, and keeps the stored limits that the body omits.
@@ -186,7 +177,8 @@ func (h Handler) PlanGrant() error {
 		return request.ErrScope(tenancy.GrantsWrite)
 	}
 
-	change, err := h.services.Seller.PlanGrant(h.Context(), h.Actor(), put, h.Planned.Agents)
+	planned := offer.Planned{Agents: h.Planned.Agents, Contacts: h.Planned.Contacts}
+	change, err := h.services.Seller.PlanGrant(h.Context(), h.Actor(), put, planned)
 	if err != nil {
 		return err
 	}

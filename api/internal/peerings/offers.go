@@ -50,9 +50,12 @@ func (h Handler) AddOffer() error {
 	if err := h.DecodePart("offer", sent, &body); err != nil {
 		return err
 	}
+	if err := cmp.Or(checkPrices("offer", sent), checkBudget("offer", sent)); err != nil {
+		return err
+	}
 
 	req := body.Request
-	req.Sent = new(offer.SentPrice)
+	req.Sent = new(offer.Sent)
 	_ = strictjson.Decode(sent, req.Sent) // the whole offer has been decoded
 	req.TenantID = cmp.Or(req.TenantID, h.Auth.TenantID)
 

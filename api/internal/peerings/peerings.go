@@ -222,8 +222,9 @@ func (h Handler) PutExports() error {
 	return h.Reply(http.StatusOK, reply.Of("exports", p.Exports), reply.Of("peering", p), reply.Warnings(notes))
 }
 
-// grantLimits is the part of a grant that a put keeps.
-type grantLimits struct {
+// keptOfGrant is the part of a grant that a put keeps.
+type keptOfGrant struct {
+	Scopes                []tenancy.Scope       `json:"scopes,omitzero"`
 	Quotas                *registry.GrantQuotas `json:"quotas,omitempty"`
 	MaxDataClassification string                `json:"max_data_classification,omitempty"`
 }
@@ -245,14 +246,14 @@ func (h Handler) completeGrants(peeringID string, sent []json.RawMessage) ([]reg
 		var named registry.Grant
 		_ = strictjson.Decode(raw, &named) // the completed grant is decoded below
 		if stored, found := p.Export(named.TenantID); found && stored.LocalTenantID == named.LocalTenantID {
-			raw = request.WithOmitted(raw, grantLimits{stored.Quotas, stored.MaxDataClassification})
+			raw = request.WithOmitted(raw, keptOfGrant{Quotas: stored.Quotas, MaxDataClassification: stored.MaxDataClassification})
 		}
 
 		if err := h.DecodePart(fmt.Sprintf("exports[%d]", i), raw, &exports[i]); err != nil {
 			return nil, err
 		}
-		if quotas := exports[i].Quotas; quotas != nil && *quotas == (registry.GrantQuotas{}) {
-			exports[i].Quotas = nil
+		if err := checkBudget(fmt.Sprintf("exports[%d].quotas", i), memberOf(raw, "quotas")); err != nil {
+			return nil, err
 		}
 	}
 	return exports, nil

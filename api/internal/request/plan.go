@@ -41,6 +41,8 @@ type PlannedObjects struct {
 	Agents   []string `json:"agents"`
 	Tools    []string `json:"tools"`
 	Rulesets []string `json:"rulesets"`
+	// Contacts has the contact data in the instructions of those agents, by agent.
+	Contacts map[string][]string `json:"contacts"`
 	// ReplacedTool is going to give up its function names first.
 	ReplacedTool string `json:"replaced_tool"`
 }

@@ -37,10 +37,15 @@ func (h Handler) Agents() request.Resource[agent.Agent, agent.Agent] {
 	}
 }
 
-// keptOfAgent returns the retention period of an agent, which outlasts even the agent's deletion.
+// keptOfAgent returns the status of an inactive agent, and the retention period, which outlasts even
+// the agent's deletion.
 func (h Handler) keptOfAgent(agentID string, stored *agent.Agent) (_ any, err error) {
 	var kept struct {
 		RunRetentionMS *int64 `json:"run_retention_ms,omitempty"`
+		Status         string `json:"status,omitempty"`
+	}
+	if stored != nil && stored.Status == agent.Inactive {
+		kept.Status = stored.Status
 	}
 	if stored != nil {
 		kept.RunRetentionMS = stored.RunRetentionMS

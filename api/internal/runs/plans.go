@@ -29,6 +29,11 @@ func (h Handler) agentPlanner() *request.PutPlanner[agent.Agent, agent.Agent] {
 			if err = catalog.CheckAgent(h.Context(), h.Actor(), &a); err == nil {
 				before, err = request.StoredOrNil(h.Call, a.ID, catalog.GetAgent)
 			}
+
+			activates := before != nil && before.Status == agent.Inactive && a.Status != agent.Inactive
+			if activates && h.Planned != nil {
+				h.BodyWarnings = append(h.BodyWarnings, "This lifts a stop: the stored agent is inactive.")
+			}
 			return before, &a, err
 		},
 	}

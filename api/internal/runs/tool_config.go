@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/api/internal/request"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
@@ -30,6 +31,13 @@ func (h Handler) checkToolConfig(t *agent.Tool) error {
 	config := toolConfigs()[t.Kind]
 	if config == nil || len(t.Config) == 0 {
 		return nil
+	}
+
+	var sent struct {
+		Price json.RawMessage `json:"per_call_usd"`
+	}
+	if strictjson.Decode(t.Config, &sent) == nil && string(sent.Price) == "null" {
+		return fault.Invalid("tool.config.per_call_usd", "per_call_usd must be an amount, not blank or null.")
 	}
 
 	wasStored := request.AlreadyIn(func() json.RawMessage {

@@ -75,7 +75,7 @@ func TestConsole_OfferEdits(t *testing.T) {
 	made := put(201, `"share_memory":true,"journal":"full","terms":{"per_run_usd":1}`)
 	exports := "/v1/federation/peerings/" + made.Str("offer.peering_id") + "/exports"
 	root.Want(t, 200, "PUT", exports, harness.JSON(
-		`{"exports":[{"tenant_id":%q,"local_tenant_id":%q,"agents":[%q],"scopes":["runs:create"],"journal":"withheld"}]}`,
+		`{"exports":[{"tenant_id":%q,"local_tenant_id":%q,"agents":[%q],"scopes":["runs:create","runs:read"],"journal":"withheld"}]}`,
 		customerID, seller.ID, seller.Agent))
 	if got := put(200, `"terms":{"per_run_usd":2},"from":"2090-01-01T00:00:00Z"`).Str("offer.journal"); got != "withheld" {
 		t.Errorf("after a change of the price: got the journal %s, want withheld", got)

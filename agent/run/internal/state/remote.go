@@ -62,8 +62,9 @@ type InboundRecord struct {
 	LimitSources run.LimitSources `json:"limit_sources,omitzero"`
 	// Onward is what a supplier is told about the deadline. Its timeout counts from the run's arrival.
 	Onward run.TimeLimit `json:"onward,omitzero"`
-	// FixedSchema is that of the run's offer.
-	FixedSchema bool `json:"fixed_schema,omitempty"`
+	// FixedSchema and Contacts are those of the run's offer.
+	FixedSchema bool     `json:"fixed_schema,omitempty"`
+	Contacts    []string `json:"contacts,omitempty"`
 	// InheritedTooling says that the origin didn't write the lists of tools for this run.
 	InheritedTooling bool `json:"inherited_tooling,omitempty"`
 	// Superseded says that the run's end here is not its end at the origin.

@@ -58,7 +58,7 @@ Its messages cause no tool call, so add a request that does with --check-message
 			if cmd.Flags().Changed("check-message") && strings.TrimSpace(o.checkMessage) == "" {
 				return cli.UsageError("--check-message must not be empty")
 			}
-			if err := o.read(args[0]); err != nil {
+			if err := cmp.Or(cli.RefuseEmpty(cmd, "per-call"), o.read(args[0])); err != nil {
 				return err
 			}
 			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error { return connectAgent(a, cmd, c, args[0], &o) })

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -60,7 +61,18 @@ func (s *session) checkGrantScope(ctx context.Context) error {
 		return nil
 	}
 	return cli.Fail(cli.ExitForbidden, fmt.Errorf("changing %s requires the scope %s", s.steps[i].name(), tenancy.GrantsWrite),
-		"use a key with the role platform_admin, which may be narrowed; or use --as platform_admin with --tenant")
+		"use a key of the selling tenant that has the role platform_admin; see docs/how-to/prices-in-git.md")
+}
+
+// contactsOf returns the contact data in the instructions of those objects that are among the agents.
+func contactsOf(objects []*object, agentIDs []string) map[string][]string {
+	contacts := make(map[string][]string)
+	for _, o := range objects {
+		if o.noun == nounAgent && slices.Contains(agentIDs, o.id) {
+			contacts[o.id] = append([]string{}, policy.Contacts(o.definition.text("instructions"))...)
+		}
+	}
+	return contacts
 }
 
 // replanGrant plans a grant again once its agents are stored, because their memory decides its scopes,

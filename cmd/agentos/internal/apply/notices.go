@@ -44,6 +44,10 @@ func (s *session) warningsAfterPut(ctx context.Context, one *step, put *client.A
 // refreshNotices replaces the notices of the plans by those that hold after the changes.
 func (s *session) refreshNotices(ctx context.Context) {
 	for _, one := range s.steps {
+		if one.Kind == nounGrant && one.Action == unchanged { // no put has repeated them
+			continue
+		}
+
 		stored := one.Applied || one.Action == unchanged
 		if !stored || !one.dependsOnRoutes() {
 			one.Notices = nil

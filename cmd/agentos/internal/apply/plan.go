@@ -89,7 +89,12 @@ func (s *session) plan(ctx context.Context, objects []*object) error {
 	defer bar.Clear()
 	for i, o := range objects {
 		bar.Show(i, "planning "+o.name.String())
-		one, err := s.planObject(ctx, o, input.plannedFor(o, settled))
+		first := input.plannedFor(o, settled)
+		if o.noun == nounGrant {
+			first.Contacts = contactsOf(objects, first.Agents)
+		}
+
+		one, err := s.planObject(ctx, o, first)
 		if err == nil {
 			err = cmp.Or(s.checkOwner(one), s.checkStatus(ctx, one))
 		}
@@ -104,10 +109,11 @@ func (s *session) plan(ctx context.Context, objects []*object) error {
 
 // planned tells a node what this apply is going to do before a put.
 type planned struct {
-	Agents       []string `json:"agents,omitempty"`
-	Tools        []string `json:"tools,omitempty"`
-	Rulesets     []string `json:"rulesets,omitempty"`
-	ReplacedTool string   `json:"replaced_tool,omitempty"`
+	Agents       []string            `json:"agents,omitempty"`
+	Tools        []string            `json:"tools,omitempty"`
+	Rulesets     []string            `json:"rulesets,omitempty"`
+	Contacts     map[string][]string `json:"contacts,omitempty"`
+	ReplacedTool string              `json:"replaced_tool,omitempty"`
 }
 
 // plannedFor returns what o refers to among p, except for the settled objects, which won't be put.
@@ -178,6 +184,9 @@ func (s *session) planObject(ctx context.Context, o *object, first planned) (*st
 	switch holder, released := s.releasedBy(err); {
 	case released && first.ReplacedTool == "":
 		first.ReplacedTool = holder
+		return s.planObject(ctx, o, first)
+	case err != nil && first.Contacts != nil && fieldOf(err) == "planned.contacts": // a node of Preview 10
+		first.Contacts = nil
 		return s.planObject(ctx, o, first)
 	case fault.Is(err, fault.NotFound) && fieldOf(err) != "": // a reference to something that is nowhere
 		return nil, cli.UsageError("%s", s.about(o, err))

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/duration"
 )
 
@@ -53,6 +54,17 @@ func RequireFlags(flags ...string) func(*cobra.Command, []string) error {
 		}
 		return nil
 	}
+}
+
+// RefuseEmpty returns an error if one of the flags has an empty value, as an unset shell variable
+// gives it. It is for prices, and for limits where there is no setting to remove.
+func RefuseEmpty(cmd *cobra.Command, flags ...string) error {
+	for _, flag := range flags {
+		if edit.Emptied(cmd, flag) {
+			return UsageError("--%s must not be empty; give it a value, or omit the flag", flag)
+		}
+	}
+	return nil
 }
 
 // RefuseFlags returns a usage error that names the problem if one of the flags is given.

@@ -282,7 +282,7 @@ func offerRows(t *cli.Table, o *client.Offer) {
 		t.Row("health", "unavailable: the buyer is told that runs will probably fail")
 	}
 	if !o.Granted {
-		t.Row("granted", "no: the peer has no grant for the agent; put the offer again to restore the grant")
+		t.Row("granted", "no: the buyer is paused (see agentos grants get), or has no grant for the agent (put the offer again)")
 	}
 }
 

@@ -95,14 +95,16 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.perRun, "per-run", "", "price of a run, in USD")
 	flags.StringVar(&f.perIn, "per-million-in", "", "price of a million input tokens, in USD")
 	flags.StringVar(&f.perOut, "per-million-out", "", "price of a million output tokens, in USD")
-	flags.StringVar(&f.limit, "cap", "", "maximum charge for one run, in USD; by default --per-run, plus 1 if tokens have a price")
+	flags.StringVar(&f.limit, "cap", "",
+		"maximum charge for one run, in USD; by default, and with 0, --per-run, plus 1 if tokens have a price")
 	flags.StringVar(&f.from, "from", "", "announce the terms for this date or RFC 3339 time, and keep the current ones until then")
 	flags.BoolVar(&f.subcontracts, "subcontracts", false, "declare that you may subcontract work to other organisations")
 	flags.BoolVar(&f.repeatable, "repeatable", false, "declare that runs are safe to repeat, so that a buyer may replace lost runs")
 	flags.StringVar(&f.offer.Journal, "journal", "", "how much of a run's journal the buyer sees: withheld (the default) or full")
 	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false,
 		"confirm that the peer's runs may use the namespaces that the agent now shares with other runs; =false ends that")
-	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the peer keeps its grant for all agents of the tenant")
+	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false,
+		"confirm that the peer keeps its grant for all agents of the tenant; =false ends that")
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
 	flags.BoolVar(&f.fixedSchema, "fixed-schema", true,
 		"require that answers also fit the agent's output_schema if the buyer sends its own; =false ends that")
@@ -114,7 +116,12 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 
 // complete fills in f.offer, except for its terms and limits.
 func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) error {
+	if err := cli.RefuseEmpty(cmd, "per-run", "per-million-in", "per-million-out", "cap"); err != nil {
+		return err
+	}
+
 	o := &f.offer
+	o.Explicit.KeepGrant = edit.Given(cmd, "keep-grant")
 	o.Organization, o.PartnerTenantID, _ = strings.Cut(f.to, "/")
 	switch {
 	case len(args) > 1 || len(args) == 0 && o.ToolID == "" && o.ModelRef == "":

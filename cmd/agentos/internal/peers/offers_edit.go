@@ -27,6 +27,10 @@ func (f *offerFlags) edit(
 	read := func() (*client.Offer, error) { return f.stored(ctx, c) }
 
 	added, err := edit.Object(c, read, func(conditional *client.Client, stored *client.Offer) (_ *client.Offer, err error) {
+		if err := cli.RefuseEmpty(cmd, "budget", "max-run-cost"); err != nil && stored == nil {
+			return nil, err
+		}
+
 		o := f.offer
 		o.Explicit.Terms = true
 		if o.Terms, err = f.terms(cmd, stored); err != nil {
@@ -109,7 +113,7 @@ func (f *offerFlags) terms(cmd *cobra.Command, stored *client.Offer) (*client.Te
 	if !priced && !edit.Given(cmd, "cap", "subcontracts", "repeatable") {
 		return nil, nil
 	}
-	if stored == nil && f.offer.CustomerID != "" && f.perRun+f.perIn+f.perOut == "" {
+	if stored == nil && f.offer.CustomerID != "" && !priced {
 		return nil, cli.UsageError("a new offer to a customer must have a price; to make it free, use --per-run 0")
 	}
 
@@ -152,7 +156,7 @@ func (f *offerFlags) setPrice(cmd *cobra.Command, t *client.Terms) (err error) {
 		}
 	}
 
-	makesFree := slices.Equal(named, []string{"per-run"}) && f.perRun != "" && t.PerRunUSD == 0
+	makesFree := slices.Equal(named, []string{"per-run"}) && t.PerRunUSD == 0
 	if len(dropped) > 0 && !makesFree {
 		return cli.UsageError("nothing was changed: the new price would drop %s; name each part, with 0 to remove it",
 			strings.Join(dropped, " and "))
@@ -168,7 +172,7 @@ func (f *offerFlags) setPrice(cmd *cobra.Command, t *client.Terms) (err error) {
 
 func pricesTokens(t *client.Terms) bool { return t.PerMillionInputUSD > 0 || t.PerMillionOutputUSD > 0 }
 
-// parseAmount parses the value of a flag in USD. An empty one is 0.
+// parseAmount parses the value of a flag in USD. That of an omitted flag is 0.
 func parseAmount(flag, text string) (float64, error) {
 	if strings.ContainsAny(text, "$,") {
 		return 0, cli.UsageError("invalid --%s %q: must be an amount in USD such as 0.50"+cli.DollarsHint, flag, text)

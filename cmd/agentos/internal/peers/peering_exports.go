@@ -165,6 +165,9 @@ func (f *grantFlags) editGrants(cmd *cobra.Command) (grantChange, error) {
 				if len(f.addScopes) > 0 {
 					return nil, errNoGrant(theirs)
 				}
+				if err := cli.RefuseEmpty(cmd, "budget", "max-run-cost", "max-runs", "max-class"); err != nil {
+					return nil, err
+				}
 				grants = append(grants, client.Grant{TenantID: theirs, LocalTenantID: theirs})
 			}
 

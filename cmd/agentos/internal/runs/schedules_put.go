@@ -57,6 +57,10 @@ whose input is the text followed by the event. Only an administrator can change 
 	flags.DurationVar(&f.catchUp, "catch-up", time.Hour, "how late a run may be created after an outage")
 
 	put := func(c *client.Client, ctx context.Context, id string, stored *client.Schedule) (*client.Schedule, error) {
+		if err := cli.RefuseEmpty(cmd, "max-cost", "max-tokens"); err != nil && stored == nil {
+			return nil, err
+		}
+
 		v := *cmp.Or(stored, &client.Schedule{RunRequest: rawjson.MustMarshal(client.RunCreate{Input: client.Text{Type: "text"}})})
 		clearSchedule(&v)
 

@@ -51,6 +51,11 @@ func (fields Fields) Apply(shown, target json.RawMessage, form url.Values) (_ js
 			target = Set(target, f.Name, value)
 		}
 	}
+	for _, f := range fields {
+		if f.Kind == Number && f.Required && Get(target, f.Name) == nil && err == nil { // it would pass for 0
+			err = fault.Invalid(f.Name, "%s must not be empty.", f.Label)
+		}
+	}
 	for _, item := range slices.Backward(emptied) { // removing one renumbers those after it
 		target = Set(target, item, nil)
 	}

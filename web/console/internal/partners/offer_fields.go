@@ -15,18 +15,25 @@ func advancedFlag(name, label, hint string) form.Field {
 	return form.Field{Name: name, Label: label, Hint: hint, Kind: form.Flag, Advanced: true}
 }
 
-func termsFields(needsPrice bool) form.Fields {
+// termsFields returns the fields of an offer with these terms, which are nil for a new offer. A part
+// of the price that is in use is required, because an empty field must not make it free.
+func termsFields(stored *terms) form.Fields {
 	perRun := amount("terms.per_run_usd", "Price per run (USD)", "0",
 		"The fixed fee for each run. Enter 0 if runs are free, or if you charge only for tokens.")
-	if needsPrice { // an empty field must not make an offer free
+	if stored == nil || stored.PerRunUSD > 0 {
 		perRun.Required = true
 		perRun.Placeholder = "for example, 0.25"
 	}
 
+	input := amount("terms.per_million_input_usd", "Price per million input tokens (USD)", "0", "")
+	input.Required = stored != nil && stored.PerMillionInputUSD > 0
+	output := amount("terms.per_million_output_usd", "Price per million output tokens (USD)", "0", "")
+	output.Required = stored != nil && stored.PerMillionOutputUSD > 0
+
 	return form.Fields{
 		perRun,
-		amount("terms.per_million_input_usd", "Price per million input tokens (USD)", "0", "").Folded(""),
-		amount("terms.per_million_output_usd", "Price per million output tokens (USD)", "0", "").Folded(""),
+		input.Folded(""),
+		output.Folded(""),
 		amount("terms.cap_usd", "Maximum charge per run (USD)", "",
 			"Default: the run price, plus $1 if you charge for tokens.").Folded(""),
 		{

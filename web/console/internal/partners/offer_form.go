@@ -59,7 +59,7 @@ func (d *draft) request() client.NewOffer {
 		TenantID: d.TenantID, AgentID: d.AgentID, Organization: d.Organization, PartnerTenantID: d.PartnerTenantID,
 		CustomerID: d.CustomerID, Terms: new(client.Terms(d.Terms)), Budget: d.Budget.ofGrant(), Journal: d.Journal,
 		Stream: &d.Stream, ShareMemory: d.ShareMemory, KeepGrant: d.KeepGrant, FollowRetention: &d.FollowRetention,
-		Explicit: client.OfferFields{Terms: true},
+		Explicit: client.OfferFields{Terms: true, KeepGrant: true},
 	}
 }
 
@@ -89,7 +89,7 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 		p.Fields = partnerFields(q, &blank)
 	}
 
-	p.Fields = slices.Concat(p.Fields, sellerFields(q, &blank), termsFields(true), budgetFields())
+	p.Fields = slices.Concat(p.Fields, sellerFields(q, &blank), termsFields(nil), budgetFields())
 	if toCustomer {
 		p.Fields = append(p.Fields, retention)
 	}
@@ -164,7 +164,10 @@ func editOffer(q *ui.Request) error {
 	if err != nil {
 		return err
 	}
-	stored := draft{TenantID: o.TenantID, AgentID: o.AgentID, Terms: termsOf(o.Terms), Journal: o.Journal, Stream: o.Stream}
+	stored := draft{
+		TenantID: o.TenantID, AgentID: o.AgentID, Terms: termsOf(o.Terms), Journal: o.Journal, Stream: o.Stream,
+		KeepGrant: o.KeepGrant,
+	}
 	if peering.Local != nil && peering.Local.Customer {
 		stored.CustomerID = o.PartnerTenantID
 		stored.FollowRetention = o.FollowRetention
@@ -181,7 +184,7 @@ func editOffer(q *ui.Request) error {
 	p := &ui.FormPage{
 		Title: "Offer of " + o.AgentID, Button: "Save", Parent: Name(buyer), ParentPath: Path(buyer), Edits: true,
 		Intro: intro,
-		Fields: append(termsFields(stored.Terms.PerRunUSD > 0), form.Field{
+		Fields: append(termsFields(&stored.Terms), form.Field{
 			Name: "from", Label: "Start date of the new terms", Kind: form.Date, Half: true,
 			Hint: "The terms change at 00:00 UTC on this date. Leave the date empty to change them now.",
 		}),
@@ -189,7 +192,12 @@ func editOffer(q *ui.Request) error {
 	if stored.CustomerID != "" {
 		p.Fields = append(p.Fields, retentionField())
 	}
-	if !o.Granted {
+	// Saving doesn't end a pause, which only a change of the grant's scopes does.
+	regrants := !o.Granted && !slices.ContainsFunc(peering.Exports, func(g client.Grant) bool {
+		hasAgent := g.Agents == nil || slices.Contains(g.Agents, o.AgentID)
+		return g.TenantID == o.PartnerTenantID && g.LocalTenantID == o.TenantID && hasAgent
+	})
+	if regrants {
 		p.Fields = append(p.Fields, form.Field{
 			Name: "regrant", Label: "Let the buyer run this agent again", Kind: form.Flag, Required: true,
 			Hint: "Saving this offer restores the buyer’s access. " +
@@ -205,7 +213,7 @@ func editOffer(q *ui.Request) error {
 		switch {
 		case json.Unmarshal(q.Shown(), &shown) != nil || shown.From != stored.From:
 			return fault.New(fault.Conflict, "The offer’s announced terms have changed while you were editing; you must reload this page.")
-		case !o.Granted && !d.Regrant:
+		case regrants && !d.Regrant:
 			return fault.Invalid("regrant", "The buyer’s access was withdrawn; you must confirm that you want to restore it.")
 		case d.From == stored.From && d.Terms == stored.Terms:
 			r.Terms = nil

@@ -1,0 +1,77 @@
+package offer
+
+import (
+	"slices"
+
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// Paused reports whether the definition has agents, and scopes that let the buyer run none. Only a
+// change that names the scopes ends a pause.
+func (d *GrantDefinition) Paused() bool {
+	scopes := registry.Grant{Scopes: d.Scopes}
+	return d.Scopes != nil && scopes.MissingScope() != "" && len(d.Agents)+len(d.Offers) > 0
+}
+
+// stopsOf returns the fields of g that refuse every run with a fee, which is in nano-dollars.
+func stopsOf(g *registry.Grant, fee int64) (fields []string) {
+	tooLow := func(usd float64) bool { return quota.NUSD(usd) < max(fee, 1) }
+
+	if g.MissingScope() != "" {
+		fields = append(fields, "scopes")
+	}
+	if runs := g.MaxRuns(); runs != nil && *runs == 0 {
+		fields = append(fields, "quotas.max_concurrent_runs")
+	}
+	if budget := g.Budget(); budget != nil && tooLow(budget.MaxCostUSD) {
+		fields = append(fields, "quotas.budget")
+	}
+	if most := g.MaxRunCost(); most != nil && tooLow(*most) {
+		fields = append(fields, "quotas.max_run_cost_usd")
+	}
+	return fields
+}
+
+// reviewStops warns if the change lifts something that stops the buyer's runs, or pauses the buyer.
+func (w *grantWriter) reviewStops() {
+	var fee int64
+	for _, o := range w.former.offers {
+		if !w.next.Allows(o.AgentID) {
+			continue
+		}
+		fee = max(fee, int64(o.At(w.tx.Now()).Terms.Fee))
+		if !w.former.allows(o.AgentID) {
+			w.warn("This lets the buyer run %s again, after its grant or that agent was removed.", o.AgentID)
+		}
+	}
+
+	if w.former.exists {
+		remaining := stopsOf(&w.next, fee)
+		for _, field := range stopsOf(&w.former.grant, fee) {
+			if !slices.Contains(remaining, field) {
+				w.warn("This lifts a stop: the stored grant refuses the buyer's runs by its %s.", field)
+			}
+		}
+
+		hadNoAgents := w.former.grant.Agents != nil && len(w.former.grant.Agents) == 0
+		if hadNoAgents && len(w.Grant.Agents) > 0 {
+			w.warn("This lifts a stop: the stored grant has no agents.")
+		}
+	}
+	w.reportPause()
+}
+
+// reportPause says that the buyer is paused, and warns if the change pauses the buyer's offers.
+func (w *grantWriter) reportPause() {
+	if w.next.MissingScope() == "" || len(w.offers)+len(w.next.Agents) == 0 {
+		return
+	}
+
+	report := w.notice
+	if w.former.sellsRuns() && len(w.offers) > 0 {
+		report = w.warn
+	}
+	report("The buyer is paused, because grant.scopes lacks %s. To resume it, name the scopes, as in "+
+		"'agentos grants put --scopes runs:create,runs:read,runs:cancel,tools:invoke'.", w.next.MissingScope())
+}
