@@ -656,6 +656,7 @@ components:
         agents: {type: array, x-agentos-empty: omitted, items: {type: string}}
         tools: {type: array, x-agentos-empty: omitted, items: {type: string}}
         rulesets: {type: array, x-agentos-empty: omitted, items: {type: string}}
+        contacts: {type: object, x-agentos-empty: omitted, additionalProperties: {type: array, items: {type: string}}, description: "The contact data in the instructions of those agents, by agent."}
         replaced_tool: {type: string, description: A tool that is going to give up its function names first.}
     PlanAnswer:
       type: object

@@ -4404,7 +4404,7 @@ components:
             stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
             fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for. It is true for a new offer."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
-            keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
+            keep_grant: {type: boolean, default: false, description: "Confirms that the partner keeps a grant for all agents. Left out, an earlier confirmation stays; `false` ends it."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -4465,7 +4465,7 @@ components:
         grant_id: {type: string, description: "The buyer, as `ORGANISATION/TENANT`."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
-        scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
+        scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers, unless the buyer is paused. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
         quotas: {$ref: "#/components/schemas/GrantQuotas"}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
@@ -4482,7 +4482,7 @@ components:
             grant_id: {type: string, description: "May be left out; else it is the one in the path."}
             tenant_id: {type: string, description: "May be left out; else it is the caller's own."}
             agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
-            scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
+            scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers, unless the buyer is paused. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
             quotas: {$ref: "#/components/schemas/GrantQuotas"}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
