@@ -171,10 +171,10 @@ func TestGrants_ReleasedCommandLine(t *testing.T) {
 
 	for name, node := range map[string]string{"present node": present, "released node": released} {
 		t.Run(name, func(t *testing.T) {
-			compareEntrances(t, pairOf(t, present, node, 1), changes, map[string]saleEntrance{
-				"present flags": changeByFlags(present), "released flags": changeByFlags(released),
-				"present file": changeByFile(present), "released file": changeByFile(released),
-			})
+			c := pairOf(t, present, node, 1)
+			for _, by := range []func(string) saleEntrance{changeByFlags, changeByFile} {
+				compareEntrances(t, c, changes, map[string]saleEntrance{"present": by(present), "released": by(released)})
+			}
 		})
 	}
 }
@@ -182,7 +182,7 @@ func TestGrants_ReleasedCommandLine(t *testing.T) {
 func compareEntrances(t *testing.T, c *couple, changes []saleChange, entrances map[string]saleEntrance) {
 	s := newSalesFiles(t, c)
 	s.seller.Want(t, 201, "PUT", "/v1/agents/agt_shared", harness.JSON(sharingAgent, "agent"))
-	// Applying a new agent makes the command line describe that agent in the grant's plan.
+	// Applying a changed agent makes the command line describe that agent in the grant's plan.
 	const agent = "agent: {agent_id: agt_x, instructions: Answer %s.}"
 
 	for _, change := range changes {
@@ -214,6 +214,7 @@ func compareEntrances(t *testing.T, c *couple, changes []saleChange, entrances m
 			t.Errorf("%s: got different results, want one:\n%v", change.name, results)
 		}
 	}
+	s.job.Do(t, "DELETE", s.path(), nil)
 }
 
 // storedSale returns the seller's grants and offers, without their times.
