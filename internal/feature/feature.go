@@ -40,9 +40,6 @@ const PersonalMemory Feature = 23
 // order of routes that match equally well.
 const TargetProtections Feature = 23
 
-// KeptStops covers the record that a person has stopped something which a file defines.
-const KeptStops Feature = 23
-
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"
