@@ -12,5 +12,6 @@
 // A reversible ruleset replaces each value by a placeholder that is a keyed hash of it. Every request carries its whole
 // history with the real values, so the table from placeholders to values is rebuilt for each call and never stored. That
 // makes placeholders the same on every member and after any trimming, and confines restoring to the values of one request.
+// What a model reads for a placeholder is chosen last, for each attempt (spelling.go).
 // Numbered placeholders would change when history is trimmed; encrypted ones could be restored in any conversation.
 package policy

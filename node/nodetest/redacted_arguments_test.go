@@ -8,7 +8,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-// A call that isn't repeatable is refused if an argument is only a mark or a placeholder. The model
+// No tool acts on a placeholder, and none that isn't repeatable on an argument that is only a mark. The model
 // reads why. In a new tenant, the tool gets the value.
 //
 // Requirements: B4.
@@ -17,7 +17,7 @@ func TestRedactedArguments(t *testing.T) {
 	s := startNewSeller(t)
 	s.put(t, "tool.lookup", fmt.Sprintf(`"kind":"http","idempotent":true,"config":{"url":%q}`, s.tool.start(t, "{}")))
 
-	const tools = `"tool_ids":["tool.bank","tool.lookup"]`
+	const tools = `"tool_ids":["tool.bank","tool.lookup","tool.kv.put"]`
 	s.put(t, "agt_new", tools)
 	s.put(t, "agt_marks", tools+`,"policy_id":"pol_default"`)
 
@@ -32,9 +32,13 @@ func TestRedactedArguments(t *testing.T) {
 		{agentID: "agt_marks", call: `tool.bank {"mail":{"to":["` + annAddress + `"]}}`, refusal: "pol_reversible"},
 		{agentID: "agt_marks", call: `tool.bank {"to":"[REDACTED]","note":"For ` + annAddress + `"}`, refusal: "pol_reversible"},
 		{agentID: "agt_new", call: `tool.bank {"to":" [REDACTED:custom:case] "}`, refusal: "redaction mark"},
-		{agentID: "agt_new", call: `tool.bank {"to":"[EMAIL_qhzkrwmtbxpa]"}`, refusal: "can't be restored"},
-		{agentID: "agt_new", call: `tool.bank {"to":"EMAIL_qhzkrwmtbxpa","a":"To [EMAIL_qhzkrwmtbxpa]"}`, refusal: "can't be restored"},
+		{agentID: "agt_new", call: `tool.bank {"to":"[EMAIL_qhzkrwmtbxpa]"}`, refusal: "has a placeholder"},
+		{agentID: "agt_new", call: `tool.bank {"to":"Ann <[EMAIL_qhzkrwmtbxpa]>"}`, refusal: "has a placeholder"},
+		{agentID: "agt_new", call: `tool.bank {"to":"<email qhzkrwmtbxp>"}` + "\n[EMAIL_qhzkrwmtbxpa]", refusal: "can't be restored"},
+		{agentID: "agt_new", call: `tool.lookup {"to":"[EMAIL_qhzkrwmtbxpa]"}`, refusal: "has a placeholder"},
+		{agentID: "agt_new", call: `tool.kv.put {"key":"a","value":"Ask [EMAIL_qhzkrwmtbxpa]"}`, refusal: "has a placeholder"},
 
+		{agentID: "agt_new", call: `tool.lookup {"query":"mail from [EMAIL_qhzkrwmtbxpa]"}`, sent: "[EMAIL_qhzkrwmtbxpa]"},
 		{agentID: "agt_marks", call: `tool.bank {"text":"Write to ` + annAddress + `"}`, sent: "Write to [REDACTED:email]"},
 		{agentID: "agt_marks", call: `tool.lookup {"to":"` + iban + `"}`, sent: "[REDACTED:iban]"},
 		{agentID: "agt_marks", call: `tool.bank {"replacement":"[REDACTED]","state":"REDACTED"}`, sent: "[REDACTED]"},
@@ -49,7 +53,7 @@ func TestRedactedArguments(t *testing.T) {
 	}
 }
 
-// At a seller, such a call fails the run without a fee, and the buyer learns which flag helps.
+// At a seller, such a call fails the run without a fee, and the buyer learns which type to send.
 //
 // Requirements: B4, P8.
 func TestRedactedArguments_Seller(t *testing.T) {
@@ -58,10 +62,15 @@ func TestRedactedArguments_Seller(t *testing.T) {
 
 	const arguments = `{"to":"` + annAddress + `"}`
 	const call = "/call tool.bank " + arguments
+	s.put(t, "tool.lookup", fmt.Sprintf(`"kind":"http","idempotent":true,"config":{"url":%q}`, s.tool.start(t, "{}")))
+	result(0, s.acme.send(t, "PUT", "/v1/policy/rulesets/pol_no_email", `{"ruleset":{"redact":["iban","phone"]}}`))(t)
+
 	for agentID, c := range map[string]struct{ members, journal, text string }{
 		"agt_withheld": {s.members, "withheld", call},
 		"agt_full":     {s.members, "full", call},
 		"agt_parent":   {s.members, "withheld", `/call tool.clerk {"text":` + jsonOf(t, call) + `}`},
+		"agt_lookup":   {`"tool_ids":["tool.lookup"]`, "withheld", "/call tool.lookup " + arguments},
+		"agt_mail":     {s.members, "withheld", `/call tool.bank {"to":"Ann <` + annAddress + `>"}`},
 		"agt_tool":     {`"only_tool":"tool.bank"`, "withheld", arguments},
 	} {
 		t.Run(agentID, func(t *testing.T) {
@@ -70,8 +79,10 @@ func TestRedactedArguments_Seller(t *testing.T) {
 			result(s.acme.UseOffer(t.Context(), "globex", agentID, client.OfferUse{}))(t)
 
 			r := s.acme.run(t, agentID, input(c.text))
-			if r.Error == nil || !strings.Contains(r.Error.Message, "--no-redact") || r.Error.Retryable {
-				t.Errorf("got the error %+v, want a final one that names --no-redact", r.Error)
+			for _, advice := range []string{"the type email", "--ruleset", "--no-redact"} {
+				if r.Error == nil || !strings.Contains(r.Error.Message, advice) || r.Error.Retryable {
+					t.Errorf("got the error %+v, want a final one that names %s", r.Error, advice)
+				}
 			}
 			if got := s.tool.take(); got != "" {
 				t.Errorf("the tool got %s, want no call", got)
@@ -80,10 +91,10 @@ func TestRedactedArguments_Seller(t *testing.T) {
 				t.Errorf("got the amount %v, want no fee", line.CostUSD)
 			}
 
-			result(s.acme.UseOffer(t.Context(), "globex", agentID, client.OfferUse{NoRedact: true}))(t)
+			result(s.acme.UseOffer(t.Context(), "globex", agentID, client.OfferUse{PolicyID: "pol_no_email"}))(t)
 			r = s.acme.run(t, agentID, input(c.text))
 			if got := s.tool.take(); r.Error != nil || !strings.Contains(got, annAddress) {
-				t.Errorf("with --no-redact, the tool got %q and the buyer the error %+v, want the address", got, r.Error)
+				t.Errorf("with that ruleset, the tool got %q and the buyer the error %+v, want the address", got, r.Error)
 			}
 		})
 	}

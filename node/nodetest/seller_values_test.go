@@ -32,6 +32,9 @@ const (
 
 var anySellerValue = regexp.MustCompile(`1111 1111|5555555555|37040044|WEST1234|sk-zq`)
 
+// anySpelling matches a placeholder as a model reads it.
+var anySpelling = regexp.MustCompile(anyPlaceholder.String() + `|[a-z]{12}@hidden\.example\.com`)
+
 // parrotModel is the built-in model, with words in its directives that stand for values. VALUES are
 // all placeholders that it has read. GLUED are the same inside words, where no detector finds a
 // value. WRITTEN are the seller's values themselves, as if it had read them in an image.
@@ -42,7 +45,7 @@ func (*parrotModel) Chat(
 ) (*model.ChatResponse, error) {
 	var read []string
 	for _, m := range req.Messages {
-		read = append(read, anyPlaceholder.FindAllString(m.Content, -1)...)
+		read = append(read, anySpelling.FindAllString(m.Content, -1)...)
 	}
 	slices.Sort(read)
 	read = slices.Compact(read)
@@ -250,13 +253,16 @@ func testSellerValues(t *testing.T, journal string) {
 		schema           string
 		// toTool says that the seller's HTTP tool gets the values, and waits that the buyer resolves a call.
 		toTool, waits bool
+		// fails says that the run fails, because the answer or the client's tool lacks the values.
+		fails bool
 	}{
 		{name: "answer and stream", directives: "/say " + all},
 		{name: "JSON answer", directives: `/say {"a":"` + all + `"}`, schema: `{"type":"object"}`},
-		{name: "failed run", directives: `/say {"` + all + `":1}`, schema: `{"type":"object","additionalProperties":false}`},
+		{name: "failed run", directives: `/say {"` + all + `":1}`, schema: `{"type":"object","additionalProperties":false}`, fails: true},
 		{name: "question", directives: `/call tool.ask {"question":"` + all + `"}`, waits: true},
 		{name: "tool's question", directives: `/call tool.crm.confirm {"a":"` + restored + `"}`, waits: true},
-		{name: "client's tool", directives: `/call save {"a":"` + all + `"}`},
+		{name: "client's tool", directives: `/call save {"a":"` + annAddress + `, WRITTEN"}`},
+		{name: "client's tool with the seller's values", directives: `/call save {"a":"` + all + `"}`, fails: true},
 		{name: "tool's arguments", directives: `/call tool.bank {"a":"` + restored + `"}`, toTool: true},
 		{name: "tool's result", directives: `/call tool.echo {"a":"` + restored + `"}`},
 		{name: "tool's error", directives: `/call tool.refusing {"a":"` + restored + `"}`, toTool: true},
@@ -279,9 +285,8 @@ func testSellerValues(t *testing.T, journal string) {
 					t.Errorf("the buyer has read %s, want no value of the seller", read[max(leak[0]-300, 0):leak[1]])
 				}
 
-				fails := path.name == "failed run"
-				if fails != (r.Error != nil) {
-					t.Fatalf("got the error %+v, want one: %t", r.Error, fails)
+				if path.fails != (r.Error != nil) {
+					t.Fatalf("got the error %+v, want one: %t", r.Error, path.fails)
 				}
 				if got := s.tool.take(); path.toTool && !(strings.Contains(got, instructedKey) && strings.Contains(got, annAddress)) {
 					t.Errorf("the seller's tool got %s, want the values of both parties", got)
@@ -289,7 +294,7 @@ func testSellerValues(t *testing.T, journal string) {
 
 				read = strings.ReplaceAll(read, "I am "+annAddress, "")
 				unseen := journal == "withheld" && path.toTool && !path.waits
-				if !unseen && !fails && !strings.Contains(read, annAddress) {
+				if !unseen && !path.fails && !strings.Contains(read, annAddress) {
 					t.Errorf("the buyer has read %s, want its own address", read)
 				}
 				if resolved := strings.Contains(read, `"resolved":{`); resolved != path.waits {

@@ -7382,6 +7382,7 @@ components:
         properties:
           placeholder: {type: string}
           value: {type: string}
+          type: {type: string, description: "The value's built-in type. Absent if a custom rule or a second type applies to the value."}
     RunErrorOrNull:
       type: object
       nullable: true
@@ -8233,6 +8234,13 @@ components:
                   name: {type: string, description: As models see the tool.}
                   arguments: {x-agentos-untyped: any JSON, description: Any JSON; null when they could not be used.}
                   unfit: {type: string, description: Why they could not be used.}
+                  placeholder:
+                    type: object
+                    description: Present if the arguments have placeholders instead of values.
+                    properties:
+                      type: {type: string, description: The built-in type of one of them.}
+                      whole: {type: boolean, description: A string has nothing but a placeholder.}
+                      given: {type: boolean, description: Each is an exact copy of one that the run's caller has sent.}
                   restored: {$ref: "#/components/schemas/RestoredValues"}
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}

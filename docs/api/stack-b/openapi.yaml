@@ -2496,8 +2496,11 @@ components:
             reversible:
               type: boolean
               nullable: true
-              default: false
-              description: "With `true`, the model gets a placeholder for each redacted value, and within a tenant, the same value always has the same placeholder under rules of the same name. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text. So does the address of an image in an answer. On a route, this field has no effect: set the route's `restore_values`."
+              description: "With `true`, the model gets a placeholder for each redacted value, and the values are restored in its answer and in the arguments of its tool calls; see docs/reference/governance.md#reversible-rulesets. When left out, it is `false` if `redact` is given. Otherwise a new ruleset gets `true`, and a stored one keeps its value. On a route, this field has no effect: set the route's `restore_values`."
+            trust_own_servers:
+              type: boolean
+              nullable: true
+              description: "With `true` and `reversible`, the tenant's own model servers read most values themselves; see docs/reference/governance.md#reversible-rulesets. When left out, it follows the rule of `reversible`. Needs store version 23."
             report_only:
               type: boolean
               nullable: true
@@ -2526,6 +2529,7 @@ components:
         deny: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
         allow: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/RedactionException"}}
         reversible: {type: boolean, description: "Absent is false."}
+        trust_own_servers: {type: boolean, description: "Absent is false."}
         report_only: {type: boolean, description: "Absent is false."}
         files: {type: string, enum: [allow, refuse], description: "Whether models may get images and PDFs. Absent, `deny` decides."}
         limits:
