@@ -293,7 +293,7 @@ func (c *chatCall) finish(t *try, m *candidate, result *ChatResult, failure erro
 	}
 	if failure == nil {
 		c.name(message.ToolCalls)
-		c.inspect(message.ToolCalls)
+		c.inspect(&message)
 	} else {
 		message.ToolCalls = nil // a partial tool call is useless
 	}

@@ -28,6 +28,8 @@ type Message struct {
 	Files []File `json:"files,omitempty"`
 	// Restored lists the values that policy has restored in Content.
 	Restored []Restored `json:"-"`
+	// Placeholder is set in the answer to a run if Content still has a placeholder.
+	Placeholder *KeptPlaceholder `json:"-"`
 	// Cache are the caller's cache marks in this message, in order.
 	Cache []CacheMark `json:"-"`
 	// Parts has the boundaries and the order of the message's blocks, if it has several. Read it with Layout.

@@ -14,11 +14,11 @@ type PlaceholderRules interface {
 	// Chat calls chat with the text that a model is to read for each placeholder of req, and returns an
 	// answer that has the placeholders again. ownServer says that nothing leaves the model's server.
 	Chat(req *ChatRequest, ownServer bool, sink Sink, chat ChatFunc) (*ChatResponse, error)
-	// Inspect sets Placeholder in the calls of a restored answer to req.
-	Inspect(req *ChatRequest, calls []ToolCall)
+	// Inspect sets Placeholder in a restored answer to req, and in its calls.
+	Inspect(req *ChatRequest, answer *Message)
 }
 
-// KeptPlaceholder says that the arguments of a tool call have placeholders instead of values.
+// KeptPlaceholder says that a text or the arguments of a call have placeholders instead of values.
 type KeptPlaceholder struct {
 	// Type is the built-in type of one of them, or "".
 	Type string `json:"type,omitempty"`
@@ -49,10 +49,9 @@ func (c *catalog) isPrivate(e *entry, model string) bool {
 	return e.IsPrivate != nil && e.IsPrivate(listed, model)
 }
 
-// inspect marks the calls that have placeholders, so that a run can refuse them.
-func (c *chatCall) inspect(calls []ToolCall) {
-	rules, ok := c.rules.(PlaceholderRules)
-	if ok && c.caller.RunID != "" && len(calls) > 0 {
-		rules.Inspect(c.req, calls)
+// inspect tells a run which placeholders are left in an answer.
+func (c *chatCall) inspect(answer *Message) {
+	if rules, ok := c.rules.(PlaceholderRules); ok && c.caller.RunID != "" {
+		rules.Inspect(c.req, answer)
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 )
 
 // maxMisfits is how many answers of a run may not fit its output schema before it fails.
@@ -41,7 +43,9 @@ func (s *State) foldOutputText(body *payload.ModelCompleted) {
 		s.answer = &payload.Output{Type: "text", Text: payload.Text(text), Truncated: body.Truncated}
 		return
 	}
-	answer, why := s.plan.answerOf(text, nil)
+
+	kept := body.Output.Message.Placeholder
+	answer, why := s.plan.answerOf(text, nil, kept != nil && kept.Given)
 	if why != "" {
 		s.correct(why)
 		return
@@ -72,8 +76,9 @@ func (s *State) correct(why string) {
 }
 
 // answerOf returns the output of a run with an output schema, or why text can't be used. The output
-// has the JSON value in text on one line, and the list of files, which may be nil.
-func (p *Plan) answerOf(text string, files json.RawMessage) (answer *payload.Output, why string) {
+// has the JSON value in text on one line, and the list of files, which may be nil. given says that
+// any placeholders in text are those of the run's caller.
+func (p *Plan) answerOf(text string, files json.RawMessage, given bool) (answer *payload.Output, why string) {
 	raw := extractJSON(text)
 	if raw == nil {
 		return nil, noJSON
@@ -85,9 +90,9 @@ func (p *Plan) answerOf(text string, files json.RawMessage) (answer *payload.Out
 	case tool.EncodedLen(string(value))+len(value)+len(files) > MaxOutput: // the output has text and value
 		return nil, "It is too long."
 	}
-	err := p.checkAnswer(p.OutputSchema, value)
+	err := p.checkAnswer(p.OutputSchema, value, given)
 	if err == nil && p.SecondSchema != nil {
-		err = p.checkAnswer(p.SecondSchema, value)
+		err = p.checkAnswer(p.SecondSchema, value, given)
 	}
 	if err != nil {
 		mismatch, found := errors.AsType[*fault.SchemaError](err)
@@ -100,6 +105,18 @@ func (p *Plan) answerOf(text string, files json.RawMessage) (answer *payload.Out
 		return &payload.Output{Type: "text", Text: payload.Text(value), Artifacts: files}, ""
 	}
 	return &payload.Output{Type: "json", Text: payload.Text(value), Value: value, Artifacts: files}, ""
+}
+
+// checkAnswer checks an answer against a schema. A short string with one of the caller's placeholders
+// needn't meet its constraints, because only the caller has the value.
+func (p *Plan) checkAnswer(schema, answer json.RawMessage, given bool) error {
+	err := p.CheckInput(&agent.Tool{InputSchema: schema}, answer)
+	if err == nil || !given {
+		return err
+	}
+
+	const margin = 64 // which leaves room for a port or a name, but not for an answer that a fixed schema forbids
+	return p.CheckInput(&agent.Tool{InputSchema: policy.AdmitPlaceholders(schema, margin)}, answer)
 }
 
 // askForSchema tells the model what its answer has to be. Many vendors refuse a response format beside

@@ -8,13 +8,8 @@ import (
 	"github.com/nexixai/agentos/model"
 )
 
-// planBuyer describes the buyer of a partner's run, and of a replay of one. A calling agent may have sent
-// placeholders too.
+// planBuyer describes the buyer of a partner's run, and of a replay of one.
 func (w *worker) planBuyer(p *Plan, a *agent.Agent) {
-	in := &w.work.Request.Input
-	hasCaller := w.original().Origin != "" || w.work.Child
-	p.SentPlaceholders = hasCaller && (in.HasFiles() || slices.ContainsFunc(in.Texts(), mayHavePlaceholder))
-
 	if w.original().Origin == "" {
 		return
 	}

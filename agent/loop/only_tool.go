@@ -79,7 +79,7 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 		return
 	}
 	if len(s.plan.OutputSchema) > 0 {
-		answer, why := s.plan.answerOf(string(value), files)
+		answer, why := s.plan.answerOf(string(value), files, true)
 		if why != "" {
 			misfit := fault.New(fault.Internal, "The tool's output doesn't match the run's output_schema: %s", why)
 			s.fatal = new(payload.ErrorOf(misfit.With("reason", "output_schema")))
@@ -103,7 +103,7 @@ func (p *Plan) answerIn(r *tool.A2AResult, whole json.RawMessage) (answer []byte
 		if len(p.OutputSchema) == 0 {
 			return false
 		}
-		_, why := p.answerOf(string(value), r.Files)
+		_, why := p.answerOf(string(value), r.Files, true)
 		return why == ""
 	}
 	switch {

@@ -121,6 +121,9 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*service.Ope
 	case agentID != "":
 		open.Needs, open.Child = run.NeedsRun, &service.Child{RunID: s.plan.Source.ID(id.Run), AgentID: agentID, Text: tool.AgentInput(c.Arguments)}
 		open.Child.Options, open.Child.Restored, open.Child.ResumeOf = s.plan.childOptions(t), c.Restored, c.childRunID
+		if open.Child.Options.HistoryOf != "" {
+			open.Child.Earlier = s.restoredFor(t.ID)
+		}
 	default: // approved, and this worker makes the call
 		return nil, nil
 	}

@@ -45,3 +45,22 @@ func cutRestored(text string, restored []model.Restored, limit int) (string, []m
 	}
 	return head, slices.DeleteFunc(slices.Clone(restored), func(r model.Restored) bool { return !strings.Contains(head, r.Value) })
 }
+
+// restoredFor returns the values that were restored in the run's calls of a tool, the latest first, as many as
+// a child run can be stored with.
+func (s *State) restoredFor(toolID string) (restored []model.Restored) {
+	listed := make(map[model.Restored]bool)
+	for _, m := range slices.Backward(s.messages) {
+		for _, c := range m.ToolCalls {
+			for _, r := range c.Restored {
+				if c.ToolID == toolID && !listed[r] {
+					listed[r] = true
+					restored = append(restored, r)
+				}
+			}
+		}
+	}
+
+	const room = 32 << 10
+	return payload.Fit(restored, room)
+}

@@ -2,7 +2,6 @@ package loop
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -109,15 +108,3 @@ func hasMarks(o *payload.PolicyOutcome) bool {
 func (s *State) endsForPartner(e *payload.Error) bool {
 	return s.plan.ForPartner && e.Details["reason"] == payload.ReasonRedactedArgument
 }
-
-// checkAnswer checks an answer against a schema. If the run's caller has sent placeholders, a string that
-// has one needn't meet its constraints: the caller checks them with the value.
-func (p *Plan) checkAnswer(schema, answer json.RawMessage) error {
-	err := p.CheckInput(&agent.Tool{InputSchema: schema}, answer)
-	if err == nil || !p.SentPlaceholders || policy.PlaceholderIn(answer) == nil {
-		return err
-	}
-	return p.CheckInput(&agent.Tool{InputSchema: policy.AdmitPlaceholders(schema)}, answer)
-}
-
-func mayHavePlaceholder(text string) bool { return policy.MayHavePlaceholder([]byte(text)) }

@@ -63,8 +63,6 @@ type Plan struct {
 	ForPartner bool
 	// Buyer is set for such a run, and for a replay of one.
 	Buyer *model.Buyer
-	// SentPlaceholders says that a buyer or a calling agent may have sent placeholders, which it restores.
-	SentPlaceholders bool
 	// RefinedFees says that the partner's run is billed under that feature.
 	RefinedFees bool
 	// LimitSources says where the run's limits were set.

@@ -82,9 +82,6 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 	c.answer = &model.Message{Role: "tool", ToolCallID: s.turns.callID(body.CallID), Name: string(c.Name), Content: s.forModel(c, body)}
 	c.answer.Content = payload.WithEdit(c.edited, c.answer.Content)
 	c.answer.Files = body.ImagesForModel()
-	if c.ToolID == tool.Ask && s.plan.ForPartner && mayHavePlaceholder(c.answer.Content) {
-		s.plan.SentPlaceholders = true
-	}
 	if body.Error != nil {
 		s.recordEffect(c, body.Error)
 		s.unreported = s.unreported || body.Error.Uncertain()

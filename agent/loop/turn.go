@@ -320,6 +320,8 @@ func (s *State) abandonModel(now time.Time) {
 func (s *State) output(m *model.Message, cut bool) (*payload.ModelOutput, bool) {
 	text, truncated := tool.CutText(m.Content, MaxOutput)
 	out := &payload.ModelOutput{Type: chat, Message: payload.OutputMessage{Role: "assistant", Content: payload.Text(text)}, ToolCalls: []payload.ToolCall{}}
+	out.Message.Placeholder = m.Placeholder
+
 	room := MaxOutput - tool.EncodedLen(text)
 	for i := range m.ToolCalls {
 		const overhead = 256 // ids, names and punctuation

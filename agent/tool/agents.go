@@ -89,7 +89,7 @@ func AgentInput(input json.RawMessage) string {
 func (s *Set) InputValue(schema json.RawMessage, text string) (json.RawMessage, error) {
 	const what, against = "The input", "the agent's input_schema"
 	if policy.MayHavePlaceholder([]byte(text)) { // in place of values that only the caller can check
-		schema = policy.AdmitPlaceholders(schema)
+		schema = policy.AdmitPlaceholders(schema, 0)
 	}
 
 	var misfit error

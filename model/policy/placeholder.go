@@ -274,6 +274,11 @@ func replacePlaceholders(text string, replace func(name string) (string, bool)) 
 			continue
 		}
 
+		isIndex := start > 0 && alnum(text[start-1]) // as in x[N_observations]
+		if isIndex && builtInType(text[start+1:end-digestLen]) == "" {
+			continue
+		}
+
 		if replacement, ok := replace(text[start+1 : end]); ok {
 			out.WriteString(text[copied:start])
 			out.WriteString(replacement)

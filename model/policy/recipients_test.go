@@ -80,6 +80,13 @@ func TestIBAN_Gaps(t *testing.T) {
 		}
 	}
 
+	// An IBAN that a ruleset lets pass stays whole, although its end has the form of a phone number.
+	phones := MustCompile(t, policy.Ruleset{ID: "pol_a", Redact: []string{policy.Phone}})
+	const text, want = "DE89 3704 0044 0532 0130 00, or 0044 532 013000", "DE89 3704 0044 0532 0130 00, or [REDACTED:phone]"
+	if got, streamed := phones.Redact(text), stream(t, phones, chunks(text, 1)); got != want || streamed != want {
+		t.Errorf("got %q and the stream %q, want %q", got, streamed, want)
+	}
+
 	for n := range 100 {
 		check := string([]byte{'0' + byte(n/10), '0' + byte(n%10)})
 		for _, text := range []string{"AT " + check + " WE MEET IN THE HALLS", "DE" + check + " 3704\n\n0044\n0532 01X0 00"} {

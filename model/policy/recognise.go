@@ -25,9 +25,9 @@ const (
 
 // recogniser knows the placeholders that a model or a peer has read.
 type recogniser struct {
-	// byDigest has each placeholder's label. ends has its label followed by either end of its digest.
+	// byDigest has each placeholder's label. parts has that label alone, and followed by either end of the digest.
 	byDigest map[string]string
-	ends     map[string]bool
+	parts    map[string]bool
 	// given has the digests that the caller has sent, and for which this node has no value.
 	given map[string]bool
 	// labels are the built-in ones and those in use.
@@ -36,7 +36,7 @@ type recogniser struct {
 
 // newRecogniser returns the recogniser of a vault's placeholders. v may be nil.
 func newRecogniser(v *vault) *recogniser {
-	r := &recogniser{byDigest: map[string]string{}, ends: map[string]bool{}, given: map[string]bool{}}
+	r := &recogniser{byDigest: map[string]string{}, parts: map[string]bool{}, given: map[string]bool{}}
 	for _, typ := range typesInOrder {
 		r.labels = append(r.labels, labelOf(typ))
 	}
@@ -55,23 +55,13 @@ const maxLabels = len(typesInOrder) + maxMerged
 func (r *recogniser) add(name string) {
 	label, digest := splitName(name)
 	r.byDigest[digest] = label
-	r.ends[label+digest[:endLen]] = true
-	r.ends[label+digest[digestLen-endLen:]] = true
+	r.parts[label] = true
+	r.parts[label+digest[:endLen]] = true
+	r.parts[label+digest[digestLen-endLen:]] = true
 
 	if len(r.labels) < maxLabels {
 		r.labels = appendNew(r.labels, label)
 	}
-}
-
-// addGiven adds the placeholders that a request has from its caller.
-func (r *recogniser) addGiven(req *model.ChatRequest) {
-	replaceInRequest(req, func(name string, _ bool) (string, bool) {
-		if _, digest := splitName(name); r.byDigest[digest] == "" {
-			r.given[digest] = true
-			r.add(name)
-		}
-		return "", false
-	})
 }
 
 func splitName(name string) (label, digest string) {
@@ -91,7 +81,7 @@ var unescaper = strings.NewReplacer(`\`, "", "%5B", "[", "%5b", "[", "%5D", "]",
 // find returns the placeholders in a text.
 func (r *recogniser) find(text string) iter.Seq[sighting] {
 	return func(yield func(sighting) bool) {
-		if len(r.byDigest) == 0 && !strings.Contains(text, "_") && !strings.Contains(text, addressDomain) {
+		if len(r.byDigest) == 0 && !strings.Contains(text, "_") && !strings.Contains(text, addressDomain[1:]) {
 			return
 		}
 
@@ -102,19 +92,29 @@ func (r *recogniser) find(text string) iter.Seq[sighting] {
 				end++
 			}
 
-			if end-start >= endLen {
-				found, ok := r.judge(text[:start], text[start:end], text[end:])
-				if ok && !yield(found) {
-					return
-				}
+			found, ok := r.judge(text[:start], text[start:end], text[end:])
+			if ok && !yield(found) {
+				return
+			}
+
+			if ok && strings.HasPrefix(text[end:], addressDomain) { // which would count again
+				end += len(addressDomain) - 1
 			}
 			start = end
 		}
 	}
 }
 
-// judge reports whether a word is the digest of a placeholder.
+// judge reports whether a word is the digest of a placeholder, or begins the domain of a spelled one.
 func (r *recogniser) judge(before, word, after string) (sighting, bool) {
+	if len(word) < endLen {
+		return sighting{}, false
+	}
+
+	if rest, ok := strings.CutPrefix(addressDomain[1:], word); ok && strings.HasPrefix(after, rest) {
+		return sighting{label: labelOf(Email), known: true}, r.parts[labelOf(Email)]
+	}
+
 	digest := strings.ToLower(word)
 	for at := 0; at+digestLen <= len(digest) && len(r.byDigest) > 0; at++ {
 		part := digest[at : at+digestLen]
@@ -132,7 +132,7 @@ func (r *recogniser) judge(before, word, after string) (sighting, bool) {
 
 	fullLength := len(word) >= digestLen-digestSlack && len(word) <= digestLen+digestSlack
 	mayBeCopy := label != "" && (fullLength || strings.HasSuffix(before, "_"))
-	if mayBeCopy && (r.ends[label+digest[:endLen]] || r.ends[label+digest[len(digest)-endLen:]]) {
+	if mayBeCopy && (r.parts[label+digest[:endLen]] || r.parts[label+digest[len(digest)-endLen:]]) {
 		return sighting{label: label, known: true}, true
 	}
 
@@ -142,11 +142,7 @@ func (r *recogniser) judge(before, word, after string) (sighting, bool) {
 
 	// What remains was invented, or has been changed beyond recognition.
 	bracketed := strings.HasPrefix(after, "]") && strings.HasSuffix(before, "["+label)
-	if isAddress || (bracketed && label != "") {
-		return sighting{label: label}, true
-	}
-
-	return sighting{}, strings.HasPrefix(after, "]") && placeholderStart(before, word) >= 0
+	return sighting{label: label}, isAddress || (bracketed && label != "")
 }
 
 // labelBefore returns the label with which a text ends, in any case and with any separator, or "".
@@ -171,7 +167,8 @@ func (r *recogniser) count(text string) (n int) {
 
 var (
 	// oneName matches a value that has room for nothing but one placeholder and some punctuation.
-	oneName = regexp.MustCompile(`^\W*(?:[\w.-]+?(?:[_:-] ?| ))?[[:alnum:]]+\W*(?:@[\w.-]+\W*)?$`)
+	oneName   = regexp.MustCompile(`^\W*(?:[\w.-]+?(?:[_:-] ?| ))?[[:alnum:]]+\W*(?:@[\w.-]+\W*)?$`)
+	exactForm = regexp.MustCompile(`^\s*` + placeholderPattern + `\s*$`)
 	// bareLabel matches what is left of a placeholder without its digest, such as [EMAIL] or <EMAIL_1>.
 	bareLabel = regexp.MustCompile(`^\s*[\[<{]+([A-Z]+)(?:[^A-Z\]>}][^\]>}]{0,16})?[\]>}]+\s*$`)
 )
@@ -185,19 +182,18 @@ func (r *recogniser) inValue(value string) (found []sighting, whole bool) {
 
 	value = unescaper.Replace(value)
 	if len(found) > 0 {
-		isPhrase := strings.Contains(strings.Trim(value, " "), " ") && r.labelBefore(strings.Fields(value)[0]) == ""
-		return found, oneName.MatchString(value) && !isPhrase
+		words := strings.Fields(value)
+		isPhrase := len(words) > 1 && r.labelBefore(words[0]) == ""
+		return found, !isPhrase && (oneName.MatchString(value) || words[0] == addressDomain[1:])
 	}
 
-	match := bareLabel.FindStringSubmatch(value)
-	if match == nil {
-		return nil, false
+	// With an unknown label, the form alone could also be code such as x[N_observations].
+	if exactForm.MatchString(value) {
+		return []sighting{{}}, true
 	}
 
-	for _, label := range r.byDigest {
-		if label == match[1]+"_" {
-			return []sighting{{label: label, known: true}}, true
-		}
+	if match := bareLabel.FindStringSubmatch(value); match != nil && r.parts[match[1]+"_"] {
+		return []sighting{{label: match[1] + "_", known: true}}, true
 	}
 	return nil, false
 }
@@ -245,27 +241,6 @@ func PlaceholderIn(arguments json.RawMessage) *model.KeptPlaceholder {
 		return nil
 	}
 	return newRecogniser(nil).inCall(arguments, false)
-}
-
-// Inspect implements model.PlaceholderRules.
-func (*Rules) Inspect(req *model.ChatRequest, calls []model.ToolCall) { inspect(nil, req, calls) }
-
-// Inspect implements model.PlaceholderRules.
-func (r *reversible) Inspect(req *model.ChatRequest, calls []model.ToolCall) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	inspect(r.vault, req, calls)
-}
-
-func inspect(v *vault, req *model.ChatRequest, calls []model.ToolCall) {
-	r := newRecogniser(v)
-	r.addGiven(req)
-
-	for i := range calls {
-		if rawjson.Valid(calls[i].Arguments) {
-			calls[i].Placeholder = r.inCall(calls[i].Arguments, false)
-		}
-	}
 }
 
 // MayHavePlaceholder reports whether a JSON document has a label's underscore before a word of the

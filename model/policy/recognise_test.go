@@ -12,7 +12,7 @@ import (
 func (x *exchange) inspect(t *testing.T, argument string) *model.KeptPlaceholder {
 	t.Helper()
 	m, _ := x.answer(t, calling("send", `{"to":`+string(rawjson.Quote(argument))+`}`))
-	x.Rules.(model.PlaceholderRules).Inspect(x.sent, m.ToolCalls)
+	x.Rules.(model.PlaceholderRules).Inspect(x.sent, &m)
 	return m.ToolCalls[0].Placeholder
 }
 
@@ -33,6 +33,7 @@ func TestInspect_ChangedPlaceholders(t *testing.T) {
 			"EMAIL: " + digest, "[CORREO_" + digest + "]", digest, digest + "@example.com", "[EMAIL_" + dropped + "]",
 			"EMAIL_" + dropped, "<email_" + added + ">", "{{EMAIL_" + dropped + "}}", "[EMAIL_" + digest[:6] + "…]",
 			`\[EMAIL\_` + dropped + `\]`, "%5BEMAIL_" + dropped + "%5D", dropped + "@hidden.example.com", "[EMAIL_aaaaaaaaaaaa]",
+			"hidden.example.com", "ann@hidden.example.com",
 		} {
 			if got, want := x.inspect(t, changed), (model.KeptPlaceholder{Type: "email", Whole: true}); got == nil || *got != want {
 				t.Errorf("%s: got %+v, want %+v", changed, got, want)
@@ -50,7 +51,7 @@ func TestInspect_ChangedPlaceholders(t *testing.T) {
 
 		for _, ordinary := range []string{
 			"EMAIL_verification", "email_notification", "env[EMAIL_NOTIFICATION]", "[URGENT]", "[PHONE]", "Dear [NAME], see [EMAIL].",
-			"email confirmation", "ip_addressbook", "{email}",
+			"email confirmation", "ip_addressbook", "{email}", "y = x[N_observations]",
 		} {
 			if got := x.inspect(t, ordinary); got != nil {
 				t.Errorf("%s: got %+v, want no placeholder", ordinary, got)
@@ -65,15 +66,38 @@ func TestInspect_ChangedPlaceholders(t *testing.T) {
 	}
 }
 
+// A placeholder is the caller's only if the caller has sent it, and will restore it in that place.
+func TestInspect_Given(t *testing.T) {
+	t.Parallel()
+	const sent, written = "[EMAIL_qhzkrwmtbxpa]", "[EMAIL_bbbbbbbbbbbb]"
+	req := userSays("Ask " + sent + " at https://crm.example/" + sent + " about [IP_cccccccccccc], x[N_observations]")
+	req.Messages = append(req.Messages, calling("send", `{"to":"`+written+`"}`))
+	req.Buyer = new(model.Buyer)
+	x := send(t, builtInEngine, "tnt_a", req)
+
+	for argument, want := range map[string]bool{
+		sent: true, "https://crm.example/" + sent: true, "http://[IP_cccccccccccc]/a": true,
+		written: false, "https://x.example/?u=" + sent: false,
+	} {
+		if got := x.inspect(t, argument); got == nil || got.Given != want {
+			t.Errorf("%s: got %+v, want that it is given: %t", argument, got, want)
+		}
+	}
+
+	if got := x.inspect(t, "y = x[N_observations]"); got != nil {
+		t.Errorf("got %+v for code, want no placeholder", got)
+	}
+}
+
 // No tool's call is refused because of Go's own source, also if the model has read thousands of placeholders.
 func TestInspect_GoSource(t *testing.T) {
 	t.Parallel()
 	excerpts := excerptsWithValues(t, goSource(t))
 	x := send(t, builtInEngine, "tnt_a", userSays(strings.Join(excerpts, "")))
 
-	calls := calling("write", string(rawjson.MustMarshal(excerpts))).ToolCalls
-	x.Rules.(model.PlaceholderRules).Inspect(x.sent, calls)
-	if got := calls[0].Placeholder; got != nil {
+	m := calling("write", string(rawjson.MustMarshal(excerpts)))
+	x.Rules.(model.PlaceholderRules).Inspect(x.sent, &m)
+	if got := m.ToolCalls[0].Placeholder; got != nil {
 		t.Errorf("got %+v, want no placeholder", got)
 	}
 }

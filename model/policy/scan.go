@@ -26,6 +26,8 @@ type scanner struct {
 	base int    // offset of buf in the whole text
 	edge int    // end of the last match in the whole text
 	open tail   // set inside a match whose end hasn't arrived
+	// passing is the end of the last IBAN that the rules let pass, in the whole text.
+	passing int
 
 	out        strings.Builder // decided text that hasn't been taken yet
 	copied     int             // start of the part of buf that isn't in out yet
@@ -64,7 +66,11 @@ func (s *scanner) decide(final bool) {
 				break
 			}
 		}
-		kinds := starts[w.buf[i]] & s.kinds
+		kinds, open := s.kindsAt(&w, i)
+		if open {
+			break
+		}
+
 		beginsNumber := w.buf[i] == '-' || is(w.buf[i], cDigit)
 		if kinds != 0 && w.withinWord(i) { // no match begins there
 			kinds = 0
@@ -121,6 +127,23 @@ func (s *scanner) decide(final bool) {
 		s.emitTo(i)
 	}
 	s.from = i
+}
+
+// kindsAt returns the types that may begin at i. open means that more text is needed. The groups of an IBAN
+// can look like another number, but an IBAN that the rules let pass must stay whole.
+func (s *scanner) kindsAt(w *window, i int) (kinds kind, open bool) {
+	const numbers = kPhone | kCard | kSSN
+	kinds = starts[w.buf[i]] & s.kinds
+	if s.kinds&kIBAN != 0 || s.kinds&numbers == 0 {
+		return kinds, false
+	}
+
+	v := w.iban(i)
+	s.passing = max(s.passing, s.base+i+v.n)
+	if s.base+i < s.passing {
+		kinds &^= numbers
+	}
+	return kinds, v.more
 }
 
 // skip returns the position after i, at most limit, up to which nothing can match. Whole addresses have no anchor,

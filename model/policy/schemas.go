@@ -1,13 +1,15 @@
 package policy
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/schema"
@@ -22,19 +24,45 @@ const (
 	longestPlaceholder  = 64
 )
 
-// timeFormats can't have a value of a built-in type.
-var timeFormats = []string{"date", "time", "date-time", "duration"}
+// minValue is the length of the shortest value of a built-in type, such as a@b.de.
+const minValue = 6
+
+// otherFormats can't have a value of a built-in type.
+var otherFormats = []string{"date", "time", "date-time", "duration", "uuid"}
+
+// unreadValues describes the values that a model knows only as placeholders.
+type unreadValues struct {
+	shortest int // 0 if there are none
+	// addresses have an at sign, and numbers a digit. others may have anything.
+	addresses, numbers, others bool
+}
+
+// add adds a value of a built-in type or of the type "". h is nil if only the caller has the value.
+func (u *unreadValues) add(typ string, h *hidden) {
+	size := minValue
+	if h != nil {
+		size = len(h.Value)
+	}
+	u.shortest = min(cmp.Or(u.shortest, size), size)
+
+	switch typ {
+	case Email:
+		u.addresses = true
+	case Secret, "":
+		u.others = true
+	default:
+		u.numbers = true
+	}
+}
 
 // loosenSchemas moves the constraints that could keep a model from writing a placeholder into the
-// descriptions of req's schemas. shortest is the length of the shortest hidden value.
-func loosenSchemas(req *model.ChatRequest, shortest int) {
-	loosen := func(raw json.RawMessage) json.RawMessage {
-		if !mayConstrainStrings(raw) {
-			return raw
-		}
-		return schema.DescribeStrings(raw, func(keyword, value string) bool { return excludesPlaceholder(keyword, value, shortest) })
+// descriptions of req's schemas.
+func (u unreadValues) loosenSchemas(req *model.ChatRequest) {
+	if u.shortest == 0 {
+		return
 	}
 
+	loosen := func(raw json.RawMessage) json.RawMessage { return schema.DescribeStrings(raw, u.excludesPlaceholder) }
 	for i := range req.Tools {
 		req.Tools[i].InputSchema = loosen(req.Tools[i].InputSchema)
 	}
@@ -44,20 +72,16 @@ func loosenSchemas(req *model.ChatRequest, shortest int) {
 	req.FinalFormat = inFormat(req.FinalFormat)
 }
 
-func mayConstrainStrings(raw json.RawMessage) bool {
-	return slices.ContainsFunc(schema.StringKeywords(), func(keyword string) bool { return bytes.Contains(raw, []byte(keyword)) })
-}
-
-// excludesPlaceholder reports whether a constraint may admit a hidden value, but not its placeholder.
-func excludesPlaceholder(keyword, value string, shortest int) bool {
+// excludesPlaceholder reports whether a constraint may admit one of the values, but not its placeholder.
+func (u unreadValues) excludesPlaceholder(keyword, value string) bool {
 	limit, _ := strconv.Atoi(value) // only the lengths are numbers
 	switch keyword {
 	case "minLength":
 		return limit > shortestPlaceholder
 	case "maxLength":
-		return limit >= shortest && limit < longestPlaceholder
+		return limit >= u.shortest && limit < longestPlaceholder
 	case "format":
-		return !slices.Contains(timeFormats, value)
+		return !slices.Contains(otherFormats, value)
 	}
 
 	tree, err := syntax.Parse(value, syntax.Perl)
@@ -67,17 +91,31 @@ func excludesPlaceholder(keyword, value string, shortest int) bool {
 	}
 
 	_, longest := span(tree)
-	return longest >= shortest
+	admitsAddress := u.addresses && admitsOneOf(tree, "@")
+	admitsNumber := u.numbers && admitsOneOf(tree, "0123456789")
+	return longest >= u.shortest && (u.others || admitsAddress || admitsNumber)
 }
 
-// placeholderPattern matches a string that contains a placeholder.
-var placeholderPattern = `\[[A-Z0-9._-]+_[a-z]{` + strconv.Itoa(digestLen) + `}\]`
-
-// AdmitPlaceholders returns a JSON Schema whose constraints on strings don't apply to a string with a
-// placeholder. It is for a run whose caller has the values, and checks the whole schema with them.
-func AdmitPlaceholders(raw json.RawMessage) json.RawMessage {
-	if !mayConstrainStrings(raw) {
-		return raw
+// admitsOneOf reports whether a match of an expression can have one of the characters.
+func admitsOneOf(re *syntax.Regexp, characters string) bool {
+	switch re.Op {
+	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return true
+	case syntax.OpLiteral:
+		return strings.ContainsAny(string(re.Rune), characters)
+	case syntax.OpCharClass:
+		class := syntax.Inst{Rune: re.Rune}
+		return strings.ContainsFunc(characters, class.MatchRune)
 	}
-	return schema.ExemptStrings(raw, placeholderPattern)
+	return slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return admitsOneOf(sub, characters) })
+}
+
+var placeholderPattern = fmt.Sprintf(`\[[A-Z0-9._-]{1,%d}_[a-z]{%d}\]`, id.MaxLen, digestLen)
+
+// AdmitPlaceholders returns a JSON Schema whose constraints don't apply to a string that has a placeholder,
+// with at most margin characters on either side. It is for a run whose caller has the values.
+func AdmitPlaceholders(raw json.RawMessage, margin int) json.RawMessage {
+	anyValue := unreadValues{shortest: minValue, others: true}
+	pattern := fmt.Sprintf(`^.{0,%[1]d}%[2]s.{0,%[1]d}$`, margin, placeholderPattern)
+	return schema.ExemptStrings(raw, anyValue.excludesPlaceholder, pattern)
 }

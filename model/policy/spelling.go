@@ -18,9 +18,6 @@ import (
 // reserved and takes no mail (RFC 2606).
 const addressDomain = "@hidden.example.com"
 
-// minValue is the length of the shortest value of a built-in type, such as a@b.de.
-const minValue = 6
-
 // speller spells the placeholders of one request to one model.
 type speller struct {
 	// rules is nil unless the ruleset is reversible.
@@ -31,9 +28,8 @@ type speller struct {
 	// spelled has the text for each name that was met. It is nil for a placeholder that stays.
 	spelled map[string]*spelledText
 	// texts has what is turned back, in lower case.
-	texts map[string]*spelledText
-	// shortest is the length of the shortest value that the model can't read, or 0 if there is none.
-	shortest int
+	texts  map[string]*spelledText
+	unread unreadValues
 }
 
 // spelledText is what a model reads for a placeholder.
@@ -61,9 +57,7 @@ func (r *reversible) Chat(
 
 func (s *speller) chat(req *model.ChatRequest, sink model.Sink, chat model.ChatFunc) (*model.ChatResponse, error) {
 	req = replaceInRequest(req, s.spell)
-	if s.shortest > 0 {
-		loosenSchemas(req, s.shortest)
-	}
+	s.unread.loosenSchemas(req)
 	if len(s.texts) == 0 {
 		return chat(req, sink)
 	}
@@ -109,20 +103,15 @@ func (s *speller) spell(name string, inJSON bool) (string, bool) {
 
 // choose decides what the model reads for a placeholder.
 func (s *speller) choose(name string) *spelledText {
-	size := minValue
-	if h, readable := s.lookUp(name); readable {
+	h, readable := s.lookUp(name)
+	if readable {
 		t := &spelledText{placeholder: h.Placeholder, text: h.Value, escaped: h.escaped, value: h}
 		s.expect(t, variants(h)...)
 		return t
-	} else if h != nil {
-		size = len(h.Value)
-	}
-
-	if s.shortest == 0 || size < s.shortest {
-		s.shortest = size
 	}
 
 	label, digest := splitName(name)
+	s.unread.add(builtInType(label), h)
 	if label != labelOf(Email) {
 		return nil
 	}

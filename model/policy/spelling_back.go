@@ -54,9 +54,22 @@ func (u *unspeller) vendorState(state *model.VendorState) *model.VendorState {
 	return &changed
 }
 
-// match returns the length of the longest spelled text with which s begins, in any case. more says that
-// the result may change if s continues.
-func (u *unspeller) match(s string) (n int, more bool) {
+// match returns the spelled text with which s begins, and its length in s. more says that the result may
+// change if s continues.
+func (u *unspeller) match(s string) (t *spelledText, n int, more bool) {
+	n, more = u.longestKey(s)
+	t = u.texts[lowerASCII(s[:n])]
+	if t == nil || t.value == nil || t.value.typ != IP {
+		return t, n, more
+	}
+
+	// 10.0.0.15 is an address of its own, but must not disclose 10.0.0.1 either.
+	n = len(s) - len(strings.TrimLeft(s[n:], "0123456789"))
+	return t, n, more || n == len(s)
+}
+
+// longestKey returns the length of the longest key with which s begins, in any case.
+func (u *unspeller) longestKey(s string) (n int, more bool) {
 	keys := u.keys // which all begin with s[:i]
 	for i := 0; len(keys) > 0; i++ {
 		if len(keys[0]) == i {
@@ -77,8 +90,7 @@ func (u *unspeller) match(s string) (n int, more bool) {
 
 // placeholderOf returns the placeholder for a text that match has found. Another form of a value gets a
 // placeholder of its own, so that it is guarded like the value, and restored as the model has written it.
-func (u *unspeller) placeholderOf(written string, inString bool) string {
-	t := u.texts[lowerASCII(written)]
+func (u *unspeller) placeholderOf(t *spelledText, written string, inString bool) string {
 	isEscaped := inString && (written == t.escaped || written == inASCII(t.text))
 	if t.value == nil || written == t.text || isEscaped {
 		return t.placeholder
@@ -109,7 +121,7 @@ func (t *unspelledText) push(u *unspeller, piece string, final bool) string {
 	var out strings.Builder
 	at := 0
 	for at < len(text) {
-		n, more := u.match(text[at:])
+		spelled, n, more := u.match(text[at:])
 		isNumber := t.isJSON && !t.json.inString && n > 0
 		awaitsEnd := isNumber && at+n == len(text)
 		if !final && (more || awaitsEnd) {
@@ -119,7 +131,7 @@ func (t *unspelledText) push(u *unspeller, piece string, final bool) string {
 		if n == 0 || (isNumber && !t.isWholeNumber(text[at+n:])) {
 			n = 1
 			out.WriteByte(text[at])
-		} else if placeholder := u.placeholderOf(text[at:at+n], t.json.inString); isNumber {
+		} else if placeholder := u.placeholderOf(spelled, text[at:at+n], t.json.inString); isNumber {
 			out.WriteString(`"` + placeholder + `"`)
 		} else {
 			out.WriteString(placeholder)

@@ -83,7 +83,8 @@ func TestSpelling_Thoughts(t *testing.T) {
 // A grammar loses only the constraints that could keep a model from writing a placeholder.
 func TestSpelling_Schemas(t *testing.T) {
 	t.Parallel()
-	const kept = `"currency":{"pattern":"^[A-Z]{3}$"},"day":{"format":"date"},"pattern":{"minLength":1,"maxLength":500}`
+	const kept = `"currency":{"pattern":"^[A-Z]{3}$"},"slug":{"pattern":"^[a-z-]+$"},"day":{"format":"date"},` +
+		`"pattern":{"minLength":1,"maxLength":500}`
 	const schema = `{"properties":{` + kept + `,"ip":{"format":"ipv4","maxLength":15},"net":{"pattern":"^[0-9./]+$"}}}`
 	const loose = `{"properties":{` + kept + `,"ip":{"description":"(format: \"ipv4\") (maxLength: 15)"},` +
 		`"net":{"description":"(pattern: \"^[0-9./]+$\")"}}}`

@@ -34,6 +34,8 @@ type openAddress struct {
 	start int
 	// markup says that start follows the Markdown or HTML that has begun the address.
 	markup bool
+	// sheet says that the address is all of a style sheet.
+	sheet bool
 	// isWord says that the guard has refused a value outside an address. The word then counts as one.
 	isWord bool
 	held   []heldValue
@@ -107,7 +109,7 @@ const openers = "\"'(<=,*`"
 
 func (g *guardedText) beginAddress() {
 	if g.urls.inMarkup() {
-		g.address = &openAddress{start: len(g.text), markup: true}
+		g.address = &openAddress{start: len(g.text), markup: true, sheet: g.urls.written.html.rules}
 		return
 	}
 
@@ -217,6 +219,13 @@ func (g *guardedText) isRequested(a *openAddress, unclosed bool) bool {
 	// Any words of the request could be put between quotes, so the request must have the markup too.
 	const opener = len("](")
 	markup := g.withValues(max(a.start-opener, 0), a.held)
+
+	// A sheet may be no more than a mention of the tag, and so last to the end. Its URLs end with their line.
+	rest := g.text[a.held[len(a.held)-1].end:]
+	if lineEnd := bytes.IndexByte(rest, '\n'); a.sheet && lineEnd >= 0 {
+		markup = markup[:len(markup)-len(rest)+lineEnd]
+	}
+
 	if g.request.hasMarkup(markup) {
 		return true
 	}

@@ -164,6 +164,15 @@ func TestAddresses_EncodedAtOwnServer(t *testing.T) {
 	}
 }
 
+// An own server's model may write an address that only begins like one that it has read.
+func TestAddresses_LongerAtOwnServer(t *testing.T) {
+	t.Parallel()
+	const said = "![a](http://10.0.0.15/a.png)"
+	if got := trips[1].ask(t, "Try 10.0.0.1", 1, func(string) string { return said }); got != (answers{said, said, said, said}) {
+		t.Errorf("got %q, want %q", got, said)
+	}
+}
+
 // A reader joins the blocks of an answer, so the next block must not give a restored host another name.
 func TestAddresses_ContinuedInNextBlock(t *testing.T) {
 	t.Parallel()

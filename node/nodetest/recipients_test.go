@@ -180,6 +180,16 @@ func TestRecipients(t *testing.T) {
 		}
 	})
 
+	t.Run("the earlier turns of a tool with history", func(t *testing.T) {
+		acme.put(t, "tool.talk", `"kind":"agent","config":{"agent_id":"agt_sold","history":true}`)
+		acme.put(t, "agt_talker", hostedRef+`,"tool_ids":["tool.talk"]`)
+		acme.ask(t, "agt_talker", call("tool.talk")+"\n"+`/call tool.talk {"text":"Book it."}`)
+
+		if got := typesIn(atGlobex()); !slices.Equal(got, without("phone")) || !strings.Contains(atGlobex(), "Book it.") {
+			t.Errorf("the second turn has %s, want all types but the phone number", atGlobex())
+		}
+	})
+
 	// The first seller stays among the targets, and refuses each run.
 	use("initech", "pol_default", client.OfferUse{Also: true})
 	globex.put(t, "agt_sold", `"status":"inactive"`)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
@@ -97,18 +98,15 @@ func (p purchase) refusedCalls(t *testing.T) {
 		t.Errorf("a value beside a URL: got the error %+v, want none", r.Error)
 	}
 
-	p.globex.model.write("SITE ", "https://x.example/?u=")
-	r = p.acme.run(t, "agt_sold", withClientTool(`/call save {"url":"SITE `+annAddress+`"}`))
-	if r.Output != nil || r.Error == nil || !strings.Contains(r.Error.Message, "placeholder") {
-		t.Errorf("a value in the seller's URL: got %s and the error %+v, want a refusal", jsonOf(t, r.Output), r.Error)
-	}
+	// The seller's node notices what the buyer's would refuse, so there is no fee.
+	for _, words := range [][]string{{"SITE ", "https://x.example/?u="}, {"@hidden.example.com", "@example.com"}} {
+		p.globex.model.write(words...)
+		r = p.acme.run(t, "agt_sold", withClientTool(`/call save {"url":"SITE `+annAddress+`"}`))
 
-	// The seller's node notices a changed placeholder itself, so there is no fee.
-	p.globex.model.write("@hidden.example.com", "@example.com")
-	r = p.acme.run(t, "agt_sold", withClientTool(`/call save {"to":"`+annAddress+`"}`))
-	line := (&market{buyer: p.acme.Client}).signedLine(t, r.ID)
-	if r.Output != nil || r.Error == nil || line.CostUSD != 0 {
-		t.Errorf("a changed placeholder: got %s for %v dollars, want an error and no fee", jsonOf(t, r.Output), line.CostUSD)
+		line := (&market{buyer: p.acme.Client}).signedLine(t, r.ID)
+		if r.Error == nil || r.Error.Code != fault.PolicyBlocked || line.CostUSD != 0 {
+			t.Errorf("%s: got the error %+v for %v dollars, want policy_blocked and no fee", words[1], r.Error, line.CostUSD)
+		}
 	}
 
 	// In an own run, the model learns why the client hasn't got the call.
@@ -138,6 +136,12 @@ func (p purchase) schemas(t *testing.T) {
 		if r := p.acme.run(t, agentID, req); r.Output == nil || r.Output.Text != answer {
 			t.Errorf("%s: got %s and the error %+v, want %s", agentID, jsonOf(t, r.Output), r.Error, answer)
 		}
+	}
+
+	// A placeholder doesn't take other text past an input schema.
+	request.Input.Text = strings.Replace(answer, "203.0.113.77", "DROP TABLE t -- 203.0.113.77", 1)
+	if r := p.acme.run(t, "agt_checked", input(request.Input.Text)); r.Error == nil {
+		t.Errorf("got %s, want an error", jsonOf(t, r.Output))
 	}
 
 	// The seller still checks the strings without a placeholder, and the buyer checks the values.

@@ -248,12 +248,16 @@ func testSellerValues(t *testing.T, journal string) {
 		return `/call tool.clerk {"text":` + jsonOf(t, directive) + `}`
 	}
 
+	// With these escapes, the words stand for the values that the child has read.
+	ofChild := strings.NewReplacer("VALUES", `\u0056ALUES`, "GLUED", `\u0047LUED`)
+	const guarded = `/call tool.guarded {"a":"` + restored + `"}`
+
 	paths := []struct {
 		name, directives string
 		schema           string
 		// toTool says that the seller's HTTP tool gets the values, and waits that the buyer resolves a call.
 		toTool, waits bool
-		// fails says that the run fails, because the answer or the client's tool lacks the values.
+		// fails says that the run fails, because its answer or a tool lacks the values.
 		fails bool
 	}{
 		{name: "answer and stream", directives: "/say " + all},
@@ -269,7 +273,8 @@ func testSellerValues(t *testing.T, journal string) {
 		{name: "approval", directives: `/call tool.guarded {"a":"` + restored + `"}`, toTool: true, waits: true},
 		{name: "child's answer", directives: viaChild("/say " + all)},
 		{name: "child's question", directives: viaChild(`/call tool.ask {"question":"` + all + `"}`), waits: true},
-		{name: "child's approval", directives: viaChild(`/call tool.guarded {"a":"` + restored + `"}`), toTool: true, waits: true},
+		{name: "child's approval", directives: ofChild.Replace(viaChild(guarded + "\n" + annAddress)), toTool: true, waits: true},
+		{name: "child's tool with the parent's values", directives: viaChild(guarded), fails: true},
 	}
 
 	s := startNewSeller(t)

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,7 +78,7 @@ func (g *group) add(f *frame) error {
 
 	if event.Type(v.Type) == event.RunCompleted && g.check != nil {
 		if err := g.check(g.it.Request.AnswerSchema(v.Payload), restored); err != nil {
-			return err
+			return withoutValues(err, !bytes.Equal(restored, v.Payload))
 		}
 	}
 	if event.Type(v.Type) == event.RunCompleted {
@@ -96,6 +97,15 @@ func (g *group) add(f *frame) error {
 		g.final = event.Type(v.Type)
 	}
 	return nil
+}
+
+// withoutValues returns the error of an answer that doesn't fit its schema. That error quotes the answer,
+// and is logged, so it is replaced if values have been restored.
+func withoutValues(misfit error, restored bool) error {
+	if !restored {
+		return misfit
+	}
+	return &event.Rejection{Reason: event.OutputSchema, Detail: "the run's output doesn't match the schema once its values are restored"}
 }
 
 // full reports whether the group takes no more events. Hints are for the last one.

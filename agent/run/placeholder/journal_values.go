@@ -144,7 +144,7 @@ func (j *journalValues) addWritten(c *payload.ToolCall) {
 			return strings.Contains(value, r.Value) || strings.Contains(r.Value, value)
 		}
 		if !slices.ContainsFunc(c.Restored, overlaps) && !strings.Contains(value, `\`) {
-			j.buyer.Contacts = append(slices.Clip(j.buyer.Contacts), value)
+			j.buyer.Contacts = append(j.buyer.Contacts, value)
 		}
 	}
 }

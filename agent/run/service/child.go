@@ -34,6 +34,8 @@ type Child struct {
 	Text    string `json:"-"`
 	// Restored lists the values in Text that the parent's model knows only as placeholders.
 	Restored []model.Restored `json:"-"`
+	// Earlier lists such values of the earlier turns, if the child continues a conversation.
+	Earlier []model.Restored `json:"-"`
 	// concealed lists the values whose placeholders have been put back into Text.
 	concealed []model.Restored
 	// Options are those of the call's tool.
@@ -319,14 +321,14 @@ func (s *Service) prepareConcealed(ctx context.Context, by *run.Assignment, span
 // keepParentValues stores the values of a forwarded child's placeholders with it, so that each of its
 // targets can get those that the target's own ruleset allows.
 func (s *Service) keepParentValues(ctx context.Context, a *CreateArgs, c *Child) error {
-	if a.Forwarding == nil || len(c.concealed) == 0 || s.rulesets == nil {
+	if a.Forwarding == nil || len(c.concealed)+len(c.Earlier) == 0 || s.rulesets == nil {
 		return nil
 	}
 
 	return s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		on, err := feature.ExactRedaction.IsOn(r)
 		if on {
-			a.Forwarding.ParentValues = c.concealed
+			a.Forwarding.ParentValues = slices.Concat(c.concealed, c.Earlier)
 		}
 		return err
 	})

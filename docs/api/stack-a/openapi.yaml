@@ -7373,6 +7373,13 @@ components:
         message: {type: string}
         retryable: {type: boolean}
         details: {type: object, additionalProperties: true}
+    KeptPlaceholder:
+      type: object
+      description: Present if a text or the arguments of a call have placeholders instead of values.
+      properties:
+        type: {type: string, description: The built-in type of one of them.}
+        whole: {type: boolean, description: A string has nothing but a placeholder.}
+        given: {type: boolean, description: "Each is an exact copy of one that the run's caller has sent, and can restore."}
     RestoredValues:
       type: array
       description: The values that a reversible ruleset has put in place of their placeholders. Absent when there are none.
@@ -8223,6 +8230,7 @@ components:
                 role: {type: string}
                 content: {type: string}
                 restored: {$ref: "#/components/schemas/RestoredValues"}
+                placeholder: {$ref: "#/components/schemas/KeptPlaceholder"}
             tool_calls:
               type: array
               items:
@@ -8234,13 +8242,7 @@ components:
                   name: {type: string, description: As models see the tool.}
                   arguments: {x-agentos-untyped: any JSON, description: Any JSON; null when they could not be used.}
                   unfit: {type: string, description: Why they could not be used.}
-                  placeholder:
-                    type: object
-                    description: Present if the arguments have placeholders instead of values.
-                    properties:
-                      type: {type: string, description: The built-in type of one of them.}
-                      whole: {type: boolean, description: A string has nothing but a placeholder.}
-                      given: {type: boolean, description: Each is an exact copy of one that the run's caller has sent.}
+                  placeholder: {$ref: "#/components/schemas/KeptPlaceholder"}
                   restored: {$ref: "#/components/schemas/RestoredValues"}
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
