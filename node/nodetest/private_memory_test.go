@@ -110,7 +110,8 @@ func TestPrivateMemory_NarrowedGrant(t *testing.T) {
 
 	// While they have no offers, one grant is narrowed, and the other grant isn't.
 	intact := s.addCustomer(t, "tnt_c3", "agt_front")
-	s.removeOffers(t)
+	s.removeOffers(t) // which takes the memory scopes that only the offers needed
+	s.setScopes(t, offer, "runs:cancel", "memory:read", "memory:write")
 	s.setScopes(t, offer, "runs:cancel")
 	s.offerAgain(t, customer, "agt_clerk", false)
 	s.offerAgain(t, intact, "agt_front", false)

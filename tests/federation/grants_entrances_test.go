@@ -181,6 +181,7 @@ func TestGrants_ReleasedCommandLine(t *testing.T) {
 
 func compareEntrances(t *testing.T, c *couple, changes []saleChange, entrances map[string]saleEntrance) {
 	s := newSalesFiles(t, c)
+	s.export(t, 200, []exportedGrant{}) // a put of the exports would remove the couple's own grant
 	s.seller.Want(t, 201, "PUT", "/v1/agents/agt_shared", harness.JSON(sharingAgent, "agent"))
 	// Applying a changed agent makes the command line describe that agent in the grant's plan.
 	const agent = "agent: {agent_id: agt_x, instructions: Answer %s.}"

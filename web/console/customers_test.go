@@ -28,6 +28,7 @@ func addCustomer(t *testing.T, fields url.Values) (page string, asked []string) 
 	address := base + "/offers/new-customer?agent=agt_x"
 
 	page = b.page(address)
+	fields.Set("terms.per_run_usd", "0")
 	fields.Set("token", token(t, page))
 	fields.Set("text", html.UnescapeString(regexp.MustCompile(`name="text" value="([^"]+)"`).FindStringSubmatch(page)[1]))
 
