@@ -3552,6 +3552,11 @@ components:
         receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none, and a priced run is refused."}
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
         buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`. A node applies them to every run with `settlement`.}
+        accepted_schema:
+          type: object
+          description: With the feature `accepted_schema`, the agent's output schema that the origin has accepted. It is empty if the agent had none.
+          properties:
+            output_schema: {type: object, additionalProperties: true}
         refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`. A node applies them to every run with `settlement`.}
         default_deadline: {type: boolean, default: false, description: "With the feature `time_limits`: the buyer hasn't chosen the deadline, so it doesn't count as the buyer's limit."}
         max_timeout_ms: {type: integer, format: int64, minimum: 0, description: "With `default_deadline`: the longest timeout that the origin adopts from `run.extended`. If it is absent or 0, the origin adopts none."}
@@ -4539,6 +4544,7 @@ components:
         details: {$ref: "#/components/schemas/OfferDetails"}
         unavailable: {type: boolean, description: "Whether the agent's runs are known to fail. Absent if the seller doesn't say."}
         timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
+        open_schema: {type: boolean, description: "The offer doesn't fix the output schema, which is then no term."}
         budget_resets_at: {type: string, format: date-time, description: "In capabilities, while the grant's budget has no room for a run under this offer."}
     PublishedOffersAnswer:
       type: object
@@ -4659,6 +4665,7 @@ components:
         seller_tenant_id: {type: string, description: The tenant of this cluster whose offer the target uses.}
         pinned: {$ref: "#/components/schemas/OfferDetails"}
         tool_id: {type: string, description: The tool that has the pinned details.}
+        binds_schema: {type: boolean, description: The pinned output schema is a term of all runs.}
     Route:
       type: object
       required: [route_id, tenant_id, match, targets, lost_after_ms, on_lost, created_at, updated_at]
@@ -4714,6 +4721,7 @@ components:
                   seller_tenant_id: {type: string, description: The tenant of this cluster whose offer the target uses.}
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
+                  binds_schema: {type: boolean, description: The pinned output schema is a term of all runs. A put keeps it. It needs store version 23.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}

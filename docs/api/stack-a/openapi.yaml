@@ -7442,7 +7442,7 @@ components:
             stack_id: {type: string}
             code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
             message: {type: string}
-            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why; `ledger_stopped` or `not_countersigned` if the peer takes no priced runs because of their receipts; `unreachable` if it could not be reached."}
+            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed`, `schema_changed` or `terms_not_accepted` if the terms of an offer are why; `ledger_stopped` or `not_countersigned` if the peer takes no priced runs because of their receipts; `unreachable` if it could not be reached."}
             permanent: {type: boolean, description: Asking it again would not help.}
             unsent: {type: boolean, description: It has certainly got no byte of the run.}
             resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -8634,6 +8634,7 @@ components:
         queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` if the server is reached through a tool worker (a program on your machine): the name of the queue from which workers fetch the calls. The name has 1 to 128 letters, digits, `.`, `_` and `-`."}
         agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
         files: {type: boolean, nullable: true, description: "For `agent`: with `true`, the called agent gets the files of the calling run and its conversation. Default: `false`."}
+        accepted_digest: {type: string, description: "For `agent`: set by `offers use`. Calls are refused once the seller's output schema differs from the tool's."}
         files_within_organization: {type: boolean, nullable: true, description: "For `agent`: with `true`, another organisation gets none of those files. Default: `false`."}
         history: {type: boolean, nullable: true, description: "For `agent`: with `true`, the tool's calls within one run form one conversation, so the called agent sees the earlier calls and its answers. Default: `false`."}
         organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the called agent's run."}
