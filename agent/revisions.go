@@ -87,6 +87,31 @@ func differ(a, b *Agent) (bool, error) {
 	return texts[0] != texts[1], nil
 }
 
+// LatestWith returns an agent's latest definition whose output schema extends that of s, with the schemas
+// s. If no such revision is kept, it returns the present definition with those schemas.
+func (c *Commands) LatestWith(r storage.Reader, tenantID, agentID string, s *Schemas) (*Agent, error) {
+	current, err := c.agents.Get(r, tenantID, agentID)
+	if err != nil {
+		return nil, err
+	}
+
+	latest := *current
+	if !ExtendsSchema(s.Output, current.OutputSchema) {
+		err = r.Scan(storage.Prefix(revisionKey(tenantID, agentID, 0)), func(key string, raw []byte) bool {
+			var former Agent
+			found := jsonkv.Decode(key, raw, &former) == nil && ExtendsSchema(s.Output, former.OutputSchema)
+			if found {
+				latest = former
+			}
+			return !found
+		})
+	}
+
+	latest.InputSchema = s.Input
+	latest.OutputSchema = s.Output
+	return &latest, err
+}
+
 // forget deletes an agent and its revisions. Its runs keep their retention period.
 func (c *Commands) forget(tx storage.Tx, r remove) (none struct{}, err error) {
 	a, unreadable := c.agents.Get(tx, r.By.TenantID, r.ID) // a damaged record can be deleted too

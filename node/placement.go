@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/peer/breaker"
+	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -13,6 +14,7 @@ import (
 // features returns what this node supports, by the names used in negotiation.
 func features() map[string]bool {
 	return map[string]bool{
+		"accepted_schema":  true,
 		"approve_all":      true,
 		"buyer_faults":     true,
 		"chat_input":       true,
@@ -57,6 +59,7 @@ func (n *Node) newPlacer() (*placement.Placer, *breaker.Monitor) {
 		Confirm: n.federation.peers.Confirm, AwaitPeers: n.federation.peers.AwaitLoaded,
 		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: features,
 		LedgerStopped: n.w.ledger.Stopped, Local: n.cluster.peerings, LocalNodes: n.federation.local.Nodes,
+		OfferedSchema: offer.NewSchemaCache(n.federation.peers).Output,
 	})
 	return placer, monitor
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
@@ -15,6 +16,9 @@ import (
 func (p *Plan) childOptions(t *agent.Tool) service.ChildOptions {
 	config := tool.AgentConfigOf(t)
 	o := service.ChildOptions{Organization: config.Organization, OutputSchema: config.OutputSchema}
+	if config.Organization != "" {
+		o.Call = &run.ToolCall{ToolID: t.ID, Accepted: config.Accepted()}
+	}
 	if config.Files {
 		o.FilesOf = append(slices.Clip(p.History), model.Message{Files: p.Files})
 		o.FilesWithinOrganization = config.FilesWithinOrganization

@@ -42,6 +42,9 @@ type Assignment struct {
 	// Definition is the candidate or the pinned revision that the run carries, or nil; see Agent.
 	Definition *agent.Agent
 	Candidate  bool
+	// Sold is set for the worker of a run under an offer. It is the agent's latest definition with the
+	// schemas of the run's admission.
+	Sold *agent.Agent
 	// Replay is set if the run is one.
 	Replay *Replay
 	// First is set for the worker of a resumed run; see FirstRun.

@@ -99,6 +99,8 @@ type Target struct {
 	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`
 	// Terms are the terms that the route has accepted for the peer's offer; nil if there are none.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// AcceptedSchema is set if the peer has to refuse the run unless its agent still has that schema.
+	AcceptedSchema *agent.AcceptedSchema `json:"accepted_schema,omitempty"`
 	// Redact, if set, replaces the ruleset in Placed and Forwarding for this target; "" is none.
 	Redact *string `json:"redact,omitempty"`
 	// NoClientTools says that the peer gets the input without the client's tools, and may call none.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -99,6 +100,15 @@ type Request struct {
 
 	// Given says which options the body contained.
 	Given GivenOptions `json:"-"`
+	// Call is set if a tool that names an organisation has created the run.
+	Call *ToolCall `json:"-"`
+}
+
+// ToolCall describes the tool whose call has created a run.
+type ToolCall struct {
+	ToolID string `json:"tool_id"`
+	// Accepted is set if the tool has its output schema from an offer.
+	Accepted *agent.AcceptedSchema `json:"accepted_schema,omitempty"`
 }
 
 // Run is a run's record, computed from its journal.

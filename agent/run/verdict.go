@@ -38,6 +38,7 @@ const (
 	// Such a target would refuse the run, according to its last report. It is ranked last.
 	VerdictTermsNotAccepted VerdictCode = "terms_not_accepted"
 	VerdictPriceChanged     VerdictCode = "price_changed"
+	VerdictSchemaChanged    VerdictCode = "schema_changed"
 	VerdictOfferWithdrawn   VerdictCode = "offer_withdrawn"
 	VerdictBudgetExhausted  VerdictCode = "budget_exhausted"
 	VerdictGrantLimit       VerdictCode = "grant_limit"

@@ -2,6 +2,8 @@ package tool
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent"
@@ -25,6 +27,26 @@ type AgentConfig struct {
 	Organization string `json:"organization,omitempty"`
 	// OutputSchema is the JSON Schema of the agent's answers, in place of the agent's own.
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
+	// AcceptedDigest is the SchemaDigest of the output schema that the tool has got from an offer.
+	AcceptedDigest string `json:"accepted_digest,omitempty"`
+}
+
+// SchemaDigest identifies the tool's agent and output schema, regardless of the schema's formatting.
+func (c *AgentConfig) SchemaDigest() string {
+	var schema any
+	_ = json.Unmarshal(c.OutputSchema, &schema) // a missing schema counts as null
+	canonical, _ := json.Marshal([]any{c.Organization, c.AgentID, schema})
+
+	sum := sha256.Sum256(canonical)
+	return hex.EncodeToString(sum[:16])
+}
+
+// Accepted returns the tool's output schema if the tool is as an offer has left it, or else nil.
+func (c *AgentConfig) Accepted() *agent.AcceptedSchema {
+	if c.AcceptedDigest == "" || c.AcceptedDigest != c.SchemaDigest() {
+		return nil
+	}
+	return &agent.AcceptedSchema{Output: c.OutputSchema}
 }
 
 // Agents is the kind of tools that are agents. A call creates a run of the agent, whose end is the call's outcome; so nobody invokes such a tool.

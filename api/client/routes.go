@@ -99,6 +99,8 @@ type RouteTarget struct {
 	Terms  *Terms        `json:"terms,omitempty"`
 	Pinned *OfferDetails `json:"pinned,omitempty"`
 	ToolID string        `json:"tool_id,omitempty"` // the tool that UseOffer keeps up to date
+	// BindsSchema makes the pinned output schema a term of all runs; UseOffer sets it, and a put keeps it.
+	BindsSchema bool `json:"binds_schema,omitempty"`
 	// SellerTenantID is set if the offer is that of another tenant of this cluster.
 	SellerTenantID string `json:"seller_tenant_id,omitempty"`
 	// Announced are terms that are accepted too, from their date on.

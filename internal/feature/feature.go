@@ -40,6 +40,10 @@ const PersonalMemory Feature = 23
 // order of routes that match equally well.
 const TargetProtections Feature = 23
 
+// AcceptedSchemas covers the output schema that a route or a tool has accepted as a term, and the schemas
+// with which a sold run was admitted.
+const AcceptedSchemas Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

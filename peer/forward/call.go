@@ -72,7 +72,7 @@ func (e *refusal) deniesJournal() bool {
 // publicReason returns the refusal's reason if it is one that is passed on to the run's creator.
 func (e *refusal) publicReason() string {
 	switch e.reason {
-	case event.FileQuota, priceChanged, termsNotAccepted, LedgerStopped, NotCountersigned, ReceiptRequired:
+	case event.FileQuota, priceChanged, schemaChanged, termsNotAccepted, LedgerStopped, NotCountersigned, ReceiptRequired:
 		return e.reason
 	}
 	return ""

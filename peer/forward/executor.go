@@ -244,6 +244,8 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 			BuyerFaults: o.BuyerFaults,
 			RefinedFees: o.RefinedFees && o.BuyerFaults,
 			TimeLimit:   o.TimeLimit,
+
+			AcceptedSchema: o.AcceptedSchema,
 		},
 		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID},
 		Request: create, Journal: o.Journal, Meta: meta,

@@ -64,6 +64,7 @@ func (r *relay) request(peer *registry.Peer, c *content) ([]byte, error) {
 			ClusterID: r.f.o.ClusterID, StackID: r.f.o.StackID, TenantID: it.TenantID, RunID: it.RunID, Attempt: it.Attempt,
 			RemainingMS: max(it.Deadline.Sub(now).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
 			RunWaiting: it.Target().Waiting, Terms: it.Target().Terms, Journal: journal,
+			AcceptedSchema:  it.Target().AcceptedSchema,
 			Files:           c.files,
 			ReceiptSalt:     c.salt,
 			Settlement:      it.Target().Settlement,

@@ -14,9 +14,10 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// The reasons for refusing a run because of its offer's price.
+// The reasons for refusing a run because of its offer's terms.
 const (
 	priceChanged     = "price_changed"
+	schemaChanged    = "schema_changed"
 	termsNotAccepted = "terms_not_accepted"
 )
 
@@ -45,17 +46,15 @@ func applyOffer(tx storage.Tx, p *registry.Peering, grant *registry.Grant, in *i
 		in.Terms, in.PrivateMemory = &terms, !offer.SharesAnyNamespace()
 		in.Offer = &partner.Offer{Terms: terms, FixedSchema: offer.FixesSchema(), Stream: offer.Stream, Contacts: offer.Contacts}
 		in.Withheld = in.Withheld || offer.Journal == registry.JournalWithheld
-		return nil
-	}
-	cluster, err := registry.GetCluster(tx)
-	if err != nil {
+		if in.AcceptedSchema != nil {
+			in.Offer.HowToAccept, err = howToAccept(tx, p, agentID)
+		}
 		return err
 	}
 
-	how := fmt.Sprintf("with 'agentos offers use %s/%s'", cluster.Organization, agentID)
-	if p.Local.Customer { // it has no command line
-		how = fmt.Sprintf("with POST /v1/federation/catalog/%s/%s:use, or on the console's page /console/catalog",
-			cluster.Organization, agentID)
+	how, err := howToAccept(tx, p, agentID)
+	if err != nil {
+		return err
 	}
 
 	// Released origins pass on only the message, so it has the reason too.
@@ -67,6 +66,20 @@ func applyOffer(tx storage.Tx, p *registry.Peering, grant *registry.Grant, in *i
 	}
 	return fault.New(fault.Conflict, "Cannot start the run: the agent now costs %s, but you accepted %s (price_changed)."+remedy,
 		terms.Price(), accepted.Price(), how).With("reason", priceChanged)
+}
+
+// howToAccept tells the buyer of a peering how it accepts a changed offer.
+func howToAccept(r storage.Reader, p *registry.Peering, agentID string) (string, error) {
+	cluster, err := registry.GetCluster(r)
+	if err != nil {
+		return "", err
+	}
+
+	if p.Local.Customer { // it has no command line
+		return fmt.Sprintf("with POST /v1/federation/catalog/%s/%s:use, or on the console's page /console/catalog",
+			cluster.Organization, agentID), nil
+	}
+	return fmt.Sprintf("with 'agentos offers use %s/%s'", cluster.Organization, agentID), nil
 }
 
 // checkResale keeps a run from the offers that the hosting tenant uses, unless the grant names its

@@ -64,6 +64,8 @@ type Sender struct {
 	RunWaiting bool `json:"run_waiting,omitempty"`
 	// Terms are the terms that the origin has accepted for the agent's offer.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// AcceptedSchema is set if the agent's output schema is one of those terms.
+	AcceptedSchema *agent.AcceptedSchema `json:"accepted_schema,omitempty"`
 	// Files describes the files that the input names.
 	Files []file.Description `json:"files,omitempty"`
 	// MultiHopWaiting says that the run may also wait beyond its receiver, because every organisation

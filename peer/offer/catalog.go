@@ -1,6 +1,7 @@
 package offer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -93,13 +94,16 @@ type Entry struct {
 	// Verdict is set if the tenant's route for the agent leads to the seller, or the peering is suspended.
 	Verdict *run.Verdict `json:"verdict,omitempty"`
 
-	sellerID string // set if the seller is a tenant of this cluster
+	sellerID     string // set if the seller is a tenant of this cluster
+	sellerDigest string // as in the seller's reports
+	openSchema   bool
 }
 
 func newEntry(organization string, o *registry.OfferSummary, details *agent.Details, seen time.Time) Entry {
 	e := Entry{
 		Organization: organization, AgentID: o.AgentID, Conditions: o.At(time.Now()), Digest: o.Digest,
 		Details: details, Stale: details == nil, SeenAt: seen.UTC(), State: Available,
+		sellerDigest: o.Digest, openSchema: o.OpenSchema,
 	}
 	if !e.Stale {
 		e.Unavailable = o.Unavailable
@@ -111,6 +115,7 @@ func newEntry(organization string, o *registry.OfferSummary, details *agent.Deta
 func (o *Published) entry(organization string) Entry {
 	e := newEntry(organization, &o.OfferSummary, &o.Details, time.Now())
 	e.TimeoutMS = min(max(o.TimeoutMS, 0), agent.MaxTimeoutMS)
+	e.sellerDigest = cmp.Or(o.sellerDigest, o.Digest)
 	return e
 }
 
@@ -254,7 +259,7 @@ func (c *Catalog) entries(
 	for i := range offers {
 		e := offers[i].entry(p.Organization)
 		if e.compare(routes[e.AgentID]); e.State == DetailsChanged { // or the seller computes its digest differently
-			if whole, err := c.fetchOne(ctx, p, tenantID, e.AgentID); err == nil {
+			if whole, err := fetchOne(ctx, c.o.Peers, p, tenantID, e.AgentID); err == nil {
 				e.Digest = whole.Digest
 			}
 		}
@@ -264,12 +269,15 @@ func (c *Catalog) entries(
 	return list, warnings
 }
 
-// refreshReport polls a seller whose last report has other terms than it has just sent, so that no run
-// is placed or replaced against what the catalog has shown.
+// refreshReport polls a seller whose last report has other terms or details than it has just sent, so
+// that no run is placed or replaced against what the catalog has shown.
 func (c *Catalog) refreshReport(ctx context.Context, p *registry.Peering, tenantID string, fetched ...Entry) {
 	current := func(*registry.Peer) bool {
 		return !slices.ContainsFunc(c.reported(p, tenantID), func(old Entry) bool {
-			return slices.ContainsFunc(fetched, func(e Entry) bool { return e.AgentID == old.AgentID && e.Terms != old.Terms })
+			return slices.ContainsFunc(fetched, func(e Entry) bool {
+				differs := e.Terms != old.Terms || e.sellerDigest != old.sellerDigest
+				return e.AgentID == old.AgentID && differs
+			})
 		})
 	}
 	if !current(nil) {
@@ -322,7 +330,7 @@ func (c *Catalog) peerEntry(ctx context.Context, tenantID, organization, agentID
 		return nil, err
 	}
 	var entry Entry
-	if o, err := c.fetchOne(ctx, p, tenantID, agentID); err == nil {
+	if o, err := fetchOne(ctx, c.o.Peers, p, tenantID, agentID); err == nil {
 		entry = o.entry(p.Organization)
 		c.refreshReport(ctx, p, tenantID, entry)
 	} else {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -174,6 +175,11 @@ func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer
 		return err
 	}
 
+	binds, err := feature.AcceptedSchemas.IsOn(tx)
+	if err != nil {
+		return err
+	}
+
 	by.Editions = "" // they are the offer's
 	routeID := string(id.Route) + a.ID
 	target, err := c.routes.PutCustomerRoute(tx, by.In(o.PartnerTenantID), placement.Route{
@@ -181,6 +187,7 @@ func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer
 		AdoptTimeout: true,
 		Targets: []placement.Target{{
 			Organization: o.Organization, SellerTenantID: o.TenantID, Terms: new(o.Terms), Pinned: new(c.details(tx, o.TenantID, a)),
+			BindsSchema: binds,
 		}},
 	})
 	if err != nil {
@@ -188,8 +195,9 @@ func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer
 	}
 	const warning = "The customer's runs %s until it accepts the new terms in the console, " +
 		"or with POST /v1/federation/catalog/%s/%s:use."
+	outdated := o.FixesSchema() && !agent.ExtendsSchema(target.Pinned.OutputSchema, a.OutputSchema)
 	switch accepted := target.TermsAt(tx.Now()); {
-	case o.Terms.Exceeds(accepted):
+	case o.Terms.Exceeds(accepted), outdated:
 		done.Warnings = append(done.Warnings, fmt.Sprintf(warning, "are refused", o.Organization, a.ID))
 	case o.Terms.Subcontracts && !accepted.Subcontracts:
 		done.Warnings = append(done.Warnings, fmt.Sprintf(warning, "can't be subcontracted", o.Organization, a.ID))

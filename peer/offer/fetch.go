@@ -95,9 +95,9 @@ func FetchAll(tenantID string, get func(path string, limit int64) ([]byte, error
 
 // fetchOne asks a partner for one offer with its schemas. The error is fault.NotFound if the partner says
 // that there is none, fault.Conflict if it is invalid, and fault.Unavailable if the partner doesn't answer properly.
-func (c *Catalog) fetchOne(ctx context.Context, p *registry.Peering, tenantID, agentID string) (*Published, error) {
+func fetchOne(ctx context.Context, peers Peers, p *registry.Peering, tenantID, agentID string) (*Published, error) {
 	query := url.Values{"tenant_id": {tenantID}, "agent_id": {agentID}}
-	body, err := c.o.Peers.Fetch(ctx, p, Path+"?"+query.Encode(), maxPage)
+	body, err := peers.Fetch(ctx, p, Path+"?"+query.Encode(), maxPage)
 	if err != nil {
 		return nil, errSeller(p, "did not respond", err)
 	}
@@ -112,6 +112,7 @@ func (c *Catalog) fetchOne(ctx context.Context, p *registry.Peering, tenantID, a
 		return nil, errNotOffered(p, tenantID, agentID)
 	}
 	o := &page.Offers[0]
+	o.sellerDigest = o.Digest
 	o.Digest = o.Details.Digest() // so that it vouches for what was received
 	return o, nil
 }

@@ -107,7 +107,7 @@ func (c *Catalog) Budgets(r storage.Reader, tenantID string, now time.Time) (lis
 	return list, nil
 }
 
-// BuyerRefusal returns why a tenant of this cluster can't run an offer for the sake of its price or a limit,
+// BuyerRefusal returns why a tenant of this cluster can't run an offer for the sake of its terms or a limit,
 // or nil. The seller learns nothing else about the buyer's route.
 func (c *Catalog) BuyerRefusal(ctx context.Context, o *Listed) *run.Verdict {
 	routes, err := c.o.Routes.ForAgents(ctx, o.PartnerTenantID)
@@ -122,7 +122,8 @@ func (c *Catalog) BuyerRefusal(ctx context.Context, o *Listed) *run.Verdict {
 	}
 
 	switch verdict := c.o.Placer.Verdict(ctx, route, i); verdict.Code {
-	case run.VerdictPriceChanged, run.VerdictTermsNotAccepted, run.VerdictBudgetExhausted, run.VerdictGrantLimit, run.VerdictLedgerStopped:
+	case run.VerdictPriceChanged, run.VerdictSchemaChanged, run.VerdictTermsNotAccepted,
+		run.VerdictBudgetExhausted, run.VerdictGrantLimit, run.VerdictLedgerStopped:
 		return &run.Verdict{Code: verdict.Code, Message: verdict.Message}
 	}
 	return nil

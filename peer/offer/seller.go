@@ -290,6 +290,8 @@ type Published struct {
 	Details agent.Details `json:"details"`
 	// TimeoutMS is the time limit of the agent's runs, or 0 if the seller doesn't say.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
+
+	sellerDigest string // set if Digest has been replaced by ours
 }
 
 // Published returns the offers that the partner of p can use now, ordered by its tenants and the agents.
@@ -311,6 +313,7 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 			timeoutMS := s.commands.timeoutMS(r, o.TenantID, a)
 			list = append(list, Published{Details: details, TimeoutMS: timeoutMS, OfferSummary: registry.OfferSummary{
 				TenantID: o.PartnerTenantID, AgentID: o.AgentID, Conditions: o.Conditions, Digest: details.Digest(),
+				OpenSchema: !o.FixesSchema(),
 			}})
 		}
 		return err

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -51,6 +51,10 @@ type Use struct {
 	ExpectAnnounced *negotiation.Terms `json:"expect_announced"`
 	ExpectTerms     *negotiation.Terms `json:"expect_terms"`
 	ExpectDigest    string             `json:"expect_digest"`
+
+	// Catalog.Use sets these.
+	bindsSchema   bool   // the store has feature.AcceptedSchemas
+	formerAgentID string // the seller's agent that AsTool has stood for
 }
 
 // Used is the result of Catalog.Use.
@@ -94,13 +98,38 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	if err := u.unchanged(entry); err != nil {
 		return nil, 0, err
 	}
-	route, old, err := c.routeFor(ctx, by.Auth.TenantID, entry, &u)
+	err = c.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		u.bindsSchema, err = feature.AcceptedSchemas.IsOn(r)
+		return err
+	})
 	if err != nil {
 		return nil, 0, err
 	}
 
+	routes, err := c.o.Routes.ForAgents(ctx, by.Auth.TenantID)
+	if err != nil {
+		return nil, 0, err
+	}
+	moves := false
+	if u.AsTool != "" { // putTool reports an error
+		existing, _, err := c.o.Agents.GetTool(ctx, storage.Read{}, by.Auth.TenantID, u.AsTool)
+		moves = err == nil && u.takeOverTool(existing, routes, entry)
+	}
+
+	route, old, err := c.routeFor(ctx, by.Auth.TenantID, routes, entry, &u)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	target := &route.Targets[entry.targetIn(route)]
+	if err := c.checkResale(ctx, entry, old, target); err != nil {
+		return nil, 0, err
+	}
+
 	used := &Used{Entry: *entry}
-	if used.Tool, err = c.putTool(ctx, by, entry, &route.Targets[entry.targetIn(route)], &u); err != nil {
+	if moves { // the tool is in use, so its route has to come first
+		target.ToolID = u.AsTool
+	} else if used.Tool, err = c.putTool(ctx, by, entry, target, &u); err != nil {
 		return nil, 0, err
 	}
 
@@ -113,6 +142,9 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 		Route: *route, Redact: &route.Redact, NoClientTools: u.NoClientTools, RestoreValues: u.RestoreValues,
 		Inherited: true,
 	})
+	if err == nil && moves {
+		used.Tool, err = c.putTool(ctx, by, entry, target, &u)
+	}
 	if err != nil {
 		return nil, index, err
 	}
@@ -131,6 +163,7 @@ func isTrue(setting *bool) bool { return setting != nil && *setting }
 
 // OnlyAccepts reports whether u accepts terms, and changes nothing else about the tenant's routes and tools.
 func (u Use) OnlyAccepts() bool {
+	u.bindsSchema = false
 	u.Announced, u.ExpectAnnounced, u.ExpectTerms, u.ExpectDigest = false, nil, nil, ""
 	if !isTrue(u.NoFiles) && !isTrue(u.History) { // they concern only as_tool
 		u.NoFiles = nil
@@ -148,6 +181,7 @@ func (u *Use) accept(t *placement.Target, e *Entry) {
 	if t.Terms == nil || u.acceptsChanges() {
 		t.Terms = new(e.Terms)
 		t.Pinned = e.Details
+		t.BindsSchema = u.bindsSchema
 
 		stillAnnounced := t.Announced != nil && e.Announced != nil && t.Announced.Terms == e.Announced.Terms
 		if !stillAnnounced {
@@ -218,7 +252,7 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 	if err != nil {
 		return nil, err
 	}
-	o, err := c.fetchOne(ctx, p, tenantID, agentID)
+	o, err := fetchOne(ctx, c.o.Peers, p, tenantID, agentID)
 	if err != nil {
 		return nil, err
 	}
@@ -252,11 +286,9 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 }
 
 // routeFor returns the route that uses the offer, and the stored one that it replaces, or nil.
-func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Use) (_, old *placement.Route, err error) {
-	routes, err := c.o.Routes.ForAgents(ctx, tenantID)
-	if err != nil {
-		return nil, nil, err
-	}
+func (c *Catalog) routeFor(
+	ctx context.Context, tenantID string, routes map[string]*placement.Route, e *Entry, u *Use,
+) (_, old *placement.Route, err error) {
 	_, _, err = c.o.Agents.GetAgent(ctx, storage.Read{}, tenantID, e.AgentID)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, nil, err
@@ -311,54 +343,32 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	return &route, old, nil
 }
 
-// putTool creates the tool that u asks for, or updates the one that an earlier use has created, and notes
-// it in target. It returns nil if there is neither.
-func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, target *placement.Target, u *Use) (*agent.Tool, error) {
-	toolID := cmp.Or(u.AsTool, target.ToolID)
-	if target.ToolID = ""; toolID == "" {
-		return nil, nil
+// checkResale keeps a broker from accepting a new output schema while its own offer promises the former
+// one. The supplier would execute each resold run, and then find no answer that fits both.
+func (c *Catalog) checkResale(ctx context.Context, e *Entry, old *placement.Route, accepted *placement.Target) error {
+	i := e.targetIn(old)
+	if i < 0 || old.Targets[i].Pinned == nil || e.openSchema {
+		return nil
 	}
-	t, _, err := c.o.Agents.GetTool(ctx, storage.Read{}, by.Auth.TenantID, toolID)
-	missing := fault.Is(err, fault.NotFound)
-	if err != nil && !missing {
-		return nil, err
-	}
-	var config tool.AgentConfig
-	switch {
-	case !missing && tool.AgentOf(t) == e.AgentID:
-		config = tool.AgentConfigOf(t)
-	case u.AsTool == "": // it was deleted or replaced since
-		return nil, nil
-	case !missing:
-		return nil, fault.New(fault.Conflict, "Tool %s already exists in the tenant; choose a different id.",
-			toolID).With("field", "use.as_tool")
-	default:
-		t = &agent.Tool{ID: toolID, Kind: tool.KindAgent}
-		config.Files = e.sellerID != ""
-	}
-	if e.sellerID == "" && config.Organization != e.Organization { // the files were allowed for others
-		config.Files = false
-	}
-	if u.AsTool != "" {
-		if u.NoFiles != nil {
-			config.Files = !*u.NoFiles
-			config.FilesWithinOrganization = false
-		}
-		config.Files = config.Files && target.Pinned.Kind != agent.KindTool
-		config.History = *cmp.Or(u.History, &config.History)
-	}
-	config.AgentID, config.Organization, config.OutputSchema = e.AgentID, e.Organization, target.Pinned.OutputSchema
-	if t.Config, err = rawjson.Marshal(config); err != nil {
-		return nil, err
-	}
-	t.Description, t.InputSchema, target.ToolID = target.Pinned.Description, target.Pinned.InputSchema, toolID
 
-	by.Editions = tenancy.NoEdition
-	if !missing {
-		by.Editions = tenancy.Edition(t.UpdatedAt)
+	former := old.Targets[i].Pinned.OutputSchema
+	if len(former) == 0 || agent.ExtendsSchema(former, accepted.Pinned.OutputSchema) {
+		return nil
 	}
-	t, _, _, err = c.o.Agents.PutTool(ctx, by, *t)
-	return t, err
+
+	return c.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		offers, err := registry.TenantOffers(r, old.TenantID, e.AgentID)
+		if err != nil || !slices.ContainsFunc(offers, func(o registry.Offer) bool { return o.FixesSchema() }) {
+			return err
+		}
+
+		own, err := c.o.Agents.Commands().Agent(r, old.TenantID, e.AgentID)
+		if err != nil || !agent.ExtendsSchema(former, own.OutputSchema) {
+			return nil // a missing agent takes no runs
+		}
+		return fault.New(fault.Conflict, "Cannot accept the new output schema: you resell %s with the former one. "+
+			"Your own agent must get the new output_schema first.", e.AgentID).With("reason", string(run.VerdictSchemaChanged))
+	})
 }
 
 // shareOffer gives an accepted offer to the seller's other targets that have one, such as that of a
@@ -372,6 +382,7 @@ func shareOffer(route *placement.Route, accepted *placement.Target) {
 			t.Terms = accepted.Terms
 			t.Announced = accepted.Announced
 			t.Pinned = accepted.Pinned
+			t.BindsSchema = accepted.BindsSchema
 		}
 	}
 }

@@ -265,6 +265,10 @@ func (d *decision) addTarget(p *run.Placed, o *option) {
 		}
 	}
 
+	if o.checksSchema {
+		o.target.AcceptedSchema = o.accepted
+	}
+
 	o.target.RouteID = p.RouteID
 	o.target.NoClientTools = d.withholdsTools(o)
 	if d.unrouted(o) {

@@ -121,6 +121,7 @@ func (r *Routes) fillOmitted(d *Definition, old *Route) error {
 		r.fillRulesets(route, old)
 	}
 	r.fillClasses(route, old)
+	keepBoundSchemas(route, old)
 	return keepFailover(route, old)
 }
 

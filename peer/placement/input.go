@@ -43,6 +43,8 @@ type Here struct {
 	Supports func() map[string]bool
 	// LedgerStopped is Options.LedgerStopped, and may be nil.
 	LedgerStopped func(peeringID string) bool
+	// OfferedSchema may be nil, and may ask a peer.
+	OfferedSchema OfferedSchema
 }
 
 // Node is one node of this cluster.

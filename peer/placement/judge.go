@@ -138,7 +138,10 @@ func (p *Placer) inputFor(route *Route, i int) *Input {
 	return &Input{
 		Now: time.Now(), Routes: []*Route{&alone},
 		Asked: run.Placing{Auth: auth, AgentID: match.AgentID, Hops: run.MaxHops, Request: new(run.Request)},
-		Here:  Here{StackID: p.o.StackID, Organization: p.o.Organization, Supports: p.o.Supports, LedgerStopped: p.o.LedgerStopped},
+		Here: Here{
+			StackID: p.o.StackID, Organization: p.o.Organization, Supports: p.o.Supports, LedgerStopped: p.o.LedgerStopped,
+			OfferedSchema: p.offeredSchema,
+		},
 	}
 }
 

@@ -77,7 +77,9 @@ func (p *Placer) localReport(ctx context.Context, peering *registry.Peering, a *
 
 		active := seller.Status == tenancy.Active && sold != nil && sold.Status != agent.Inactive
 		if offer != nil && active {
-			report.Offers = []registry.OfferSummary{{TenantID: a.Auth.TenantID, AgentID: a.AgentID, Conditions: offer.Conditions}}
+			report.Offers = []registry.OfferSummary{{
+				TenantID: a.Auth.TenantID, AgentID: a.AgentID, Conditions: offer.Conditions, OpenSchema: !offer.FixesSchema(),
+			}}
 		}
 
 		if offer != nil {
@@ -141,7 +143,8 @@ func (c *Commands) PutCustomerRoute(tx storage.Tx, by tenancy.By, route Route) (
 		}
 		route = *old
 		route.Targets, route.Match.RequiredCapabilities = slices.Clone(old.Targets), slices.Clone(old.Match.RequiredCapabilities)
-		route.Targets[at].SellerTenantID, route.Targets[at].Pinned = offered.SellerTenantID, offered.Pinned
+		route.Targets[at].SellerTenantID = offered.SellerTenantID
+		route.Targets[at].refreshPinned(*offered.Pinned)
 	case !fault.Is(err, fault.NotFound):
 		return nil, err
 	}

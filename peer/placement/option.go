@@ -33,6 +33,9 @@ type option struct {
 	seller string         // the other tenant of this cluster, if the place is one
 	pinned *agent.Details // of the offer that the route uses there
 
+	accepted     *agent.AcceptedSchema // nil unless a schema binds the run there
+	checksSchema bool                  // the place refuses a run whose accepted schema is outdated
+
 	led    bool   // the rule leads here
 	idle   int    // 0: has free capacity; 1: accepts runs; 2: responds, but accepts none; 3: doesn't respond
 	redact string // the ruleset for what is sent there
@@ -116,6 +119,7 @@ func (d *decision) option(p *Peer) *option {
 		o.target.Settlement = o.target.Receipts && slices.Contains(p.Agreement.Features, "settlement")
 		o.target.BuyerFaults = slices.Contains(p.Agreement.Features, "buyer_faults")
 		o.target.RefinedFees = slices.Contains(p.Agreement.Features, "refined_fees")
+		o.checksSchema = slices.Contains(p.Agreement.Features, acceptedSchemaFeature)
 		o.target.TimeLimits = slices.Contains(p.Agreement.Features, "time_limits")
 		o.target.Files = slices.Contains(p.Agreement.Features, "input_files")
 		o.target.EditedApprovals = slices.Contains(p.Agreement.Features, "edited_approvals")
@@ -168,6 +172,7 @@ func (d *decision) weigh(o *option) bool {
 		}
 		if t.Terms != nil && !o.local {
 			o.target.Terms, o.pinned = t.TermsAt(d.in.Now), t.Pinned
+			o.accepted = t.acceptedSchema(d.in.Asked.Request.Call)
 		}
 		o.redact = cmp.Or(o.redact, d.route.RedactionOf(t))
 		led = true

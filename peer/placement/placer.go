@@ -54,6 +54,8 @@ type Options struct {
 	Unmet func(organization string) (registry.Peer, bool)
 	// LedgerStopped reports, from memory, whether the ledger of the runs sent by a peering has stopped.
 	LedgerStopped func(peeringID string) bool
+	// OfferedSchema, if set, has the schemas of peers' offers.
+	OfferedSchema OfferedSchema
 	// Confirm brings what Peers knows about idle peerings and unpolled nodes up to date, and reports
 	// whether it had to.
 	Confirm func(ctx context.Context, peeringIDs ...string) bool
@@ -158,7 +160,7 @@ func (p *Placer) Explain(ctx context.Context, a run.Placing) (*run.Placed, error
 func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fresh bool) (*Decision, error) {
 	in := &Input{Asked: *a, Now: time.Now(), Routes: routes, Precedence: p.o.Routes.precedence, Here: Here{
 		StackID: p.o.StackID, Organization: p.o.Organization, Nodes: p.o.Nodes.Nodes(), Supports: p.o.Supports,
-		LedgerStopped: p.o.LedgerStopped,
+		LedgerStopped: p.o.LedgerStopped, OfferedSchema: p.offeredSchema,
 	}}
 	var complete bool
 	var maxHops *int

@@ -109,6 +109,8 @@ type Target struct {
 	// Pinned are the offer's details as they were when it was accepted, and ToolID is the tool that has them.
 	Pinned *agent.Details `json:"pinned,omitempty"`
 	ToolID string         `json:"tool_id,omitempty"`
+	// BindsSchema makes the pinned output schema a term of all runs, and not only of that tool's.
+	BindsSchema bool `json:"binds_schema,omitempty"`
 }
 
 func (t *Target) weight() int {

@@ -174,6 +174,9 @@ func (r *Routes) Check(ctx context.Context, by tenancy.Actor, d Definition) (*Ro
 		if stored, err := r.commands.table.Get(s, route.TenantID, route.ID); err == nil { // a put replaces an unreadable one
 			old = stored
 		}
+		if slices.ContainsFunc(route.Targets, func(t Target) bool { return t.BindsSchema }) {
+			return feature.AcceptedSchemas.Require(s)
+		}
 		return nil
 	})
 	if err != nil {

@@ -79,6 +79,10 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 			offered.Price(), accepted.Price())
 	}
 
+	if isOffered {
+		d.checkSchema(o, p, &offer)
+	}
+
 	limit := d.in.Asked.Request.Options.MaxCostUSD
 	if limit != nil && accepted != nil && quota.NUSD(*limit) < int64(accepted.Fee) {
 		d.refuse(o, run.VerdictRunOptions, "The run's cost limit of %s USD is too low for the price of %s.",

@@ -42,7 +42,7 @@ func (d *decision) remedy(o *option) string {
 	switch o.objection {
 	case run.VerdictNotPaired, run.VerdictUnknownNode:
 		return d.route.commandToRemove(o.via)
-	case run.VerdictTermsNotAccepted, run.VerdictPriceChanged:
+	case run.VerdictTermsNotAccepted, run.VerdictPriceChanged, run.VerdictSchemaChanged:
 		if d.agentID == anyAgent {
 			return "agentos offers list"
 		}

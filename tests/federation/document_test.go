@@ -27,7 +27,7 @@ func (o *org) prints(want []string, key string, args ...string) {
 	}
 }
 
-const agreedFeatures = "agreed features approve_all, buyer_faults, chat_input, check, edited_approvals, events_ingest, " +
+const agreedFeatures = "agreed features accepted_schema, approve_all, buyer_faults, chat_input, check, edited_approvals, events_ingest, " +
 	"events_stream, final_ack, forward_stream, input_files, input_messages, introductions, offers, " +
 	"origin_run_ids, output_schema, reattach, receipts, refined_fees, run_limits, run_resume, run_waiting, runs_forward, " +
 	"settlement, subcontracting, tenant_isolation, time_limits, tunnel, unknown_events\n"

@@ -162,6 +162,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		from.Contacts = in.Offer.Contacts
 	}
 	from.PseudonymKey = in.PseudonymKey
+	from.Schemas = in.schemas
 	from.LimitSources = in.sources
 	from.Onward = in.onward
 	from.RefinedFees = in.RefinedFees

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -43,6 +44,9 @@ func (c *Commands) applyRules(r storage.Reader, in *Inbound, o *run.RunOptions) 
 		own, err = new(agent.Agent), nil
 	}
 	if err != nil {
+		return err
+	}
+	if err := in.checkSchema(r, own); err != nil {
 		return err
 	}
 	defaults, err := agent.ParseRunDefaults(own.RunDefaults)
@@ -89,6 +93,26 @@ func (c *Commands) applyRules(r storage.Reader, in *Inbound, o *run.RunOptions) 
 	}
 	if rec.Request, err = storage.Encode(&req); err == nil {
 		a.Record, err = storage.Encode(&rec)
+	}
+	return err
+}
+
+// checkSchema refuses a run whose buyer can't take the agent's present output schema, and otherwise
+// notes the schemas under which the run is admitted.
+func (in *Inbound) checkSchema(r storage.Reader, sold *agent.Agent) error {
+	if in.Offer == nil || !in.Offer.FixedSchema {
+		return nil
+	}
+
+	if in.AcceptedSchema != nil && !agent.ExtendsSchema(in.AcceptedSchema.Output, sold.OutputSchema) {
+		return fault.New(fault.Conflict, "Cannot start the run: the agent's output schema has changed since you accepted it "+
+			"(schema_changed). Nothing was charged; accept the new schema %s.", in.Offer.HowToAccept).
+			With("reason", string(run.VerdictSchemaChanged))
+	}
+
+	stored, err := feature.AcceptedSchemas.IsOn(r)
+	if stored {
+		in.schemas = &agent.Schemas{Input: sold.InputSchema, Output: sold.OutputSchema}
 	}
 	return err
 }

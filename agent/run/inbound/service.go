@@ -86,6 +86,8 @@ type Inbound struct {
 	// Terms are those that the origin has accepted when the run arrives, and those of the offer,
 	// which are no higher, when Accept is called. They are nil then if the agent isn't offered.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// AcceptedSchema is set if the origin has made the agent's output schema a term.
+	AcceptedSchema *agent.AcceptedSchema `json:"accepted_schema,omitempty"`
 	// Budget and MaxRunCostUSD are the grant's limits on cost; nil means no limit.
 	Budget        *quota.GrantBudget `json:"budget,omitempty"`
 	MaxRunCostUSD *float64           `json:"max_run_cost_usd,omitempty"`
@@ -125,6 +127,9 @@ type Inbound struct {
 	Create service.CreateArgs `json:"create"`
 	run.Brokering
 	inboundFiles
+
+	// schemas are set by checkSchema.
+	schemas *agent.Schemas
 
 	// These are set by boundOptions.
 	sources run.LimitSources

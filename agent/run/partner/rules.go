@@ -71,6 +71,8 @@ type Offer struct {
 	Stream      bool
 	// Contacts are the values of the agent's instructions that the buyer may read.
 	Contacts []string
+	// HowToAccept completes the sentence "Accept the change" for a buyer that has named a schema.
+	HowToAccept string
 }
 
 // Host has the facts under which a run is accepted.

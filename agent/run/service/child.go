@@ -237,11 +237,14 @@ type ChildOptions struct {
 	Organization string
 	// OutputSchema is the JSON Schema of the child's answer; nil leaves it to the agent.
 	OutputSchema json.RawMessage
+	// Call is set with Organization.
+	Call *run.ToolCall
 }
 
 // applyOptions adds a child's options to its request.
 func (s *Service) applyOptions(ctx context.Context, parent *run.Assignment, o *ChildOptions, req *run.Request, meta *run.Meta) error {
 	req.OutputSchema = o.OutputSchema
+	req.Call = o.Call
 	if o.Organization != "" {
 		meta.Selector = &run.Selector{Organization: o.Organization}
 	}

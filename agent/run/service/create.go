@@ -149,7 +149,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
 		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,
 		Chain: meta.HopChain(), Author: meta.Author, Replay: meta.Replay, TriggerID: meta.TriggerID,
-		BacklogExempt: meta.BacklogExempt, Person: meta.Person,
+		BacklogExempt: meta.BacklogExempt, Person: meta.Person, Call: req.Call,
 	}
 	body := *req
 	body.IdempotencyKey = ""

@@ -69,6 +69,19 @@ func (a *CreateArgs) WriteDefinition(tx storage.Tx, st *state.State) error {
 	return st.Carry(tx, a.carried, a.Candidate != nil)
 }
 
+// soldDefinition returns Assignment.Sold of a peer's run. A missing agent is left to the run's worker.
+func (s *Service) soldDefinition(r storage.Reader, st *state.State, in *state.InboundRecord) (*agent.Agent, error) {
+	if in.Schemas == nil {
+		return nil, nil
+	}
+
+	sold, err := s.commands.agents.LatestWith(r, st.TenantID, st.AgentID, in.Schemas)
+	if fault.Is(err, fault.NotFound) {
+		return nil, nil
+	}
+	return sold, err
+}
+
 // readSource reads what a replay takes from its source, and returns the source's state.
 func (w *Work) readSource(r storage.Reader, replay *state.State) (*state.State, error) {
 	st, err := replay.ReadSource(r)

@@ -144,6 +144,9 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 				return err
 			}
 			w.Terms = in.Terms
+			if w.Sold, err = s.soldDefinition(r, st, in); err != nil {
+				return err
+			}
 		}
 		if w.LimitSources, err = st.LimitSources(r); err != nil {
 			return err

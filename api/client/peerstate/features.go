@@ -43,6 +43,7 @@ func WithoutFeature(name string) string {
 		"edited_approvals": "approvers can't edit a call's input",
 		"subcontracting":   "runs can't pass or wait along a chain through the peer",
 		"offers":           "the peer can't set or accept a price",
+		"accepted_schema":  "as a seller, the peer executes a run whatever output schema you have accepted",
 		"introductions":    "other organisations can't be introduced to the peer",
 		"tunnel":           "the peer can't send runs to a cluster that only dials out",
 		"reattach":         "you must pair again if the peer is restored from a backup",

@@ -1,5 +1,5 @@
 // Package impact warns of what a change means for the buyers and the tenant members that use an
-// agent. What can't be read gives no warning, because the change has already been stored.
+// agent. What can't be read gives no warning, because a warning is no reason to fail.
 package impact
 
 import (
@@ -44,8 +44,8 @@ func New(o Options) *Checker {
 // Change is a put of either an agent or a tool.
 type Change struct {
 	AgentID, ToolID string
-	// Schema is set if it has replaced a schema, of which buyers may have a copy.
-	Schema bool
+	// Input and Output are set if it replaces that schema by one that a buyer may not be able to use.
+	Input, Output bool
 }
 
 // OfChange returns the warnings for all offers and members that reach the changed agent or tool.
@@ -64,6 +64,17 @@ func (c *Checker) OfChange(change Change) []string {
 		warnings = append(warnings, c.OfLogins("", change.AgentID)...)
 	}
 	return warnings
+}
+
+// OfSchemas returns the warnings about the schemas that a change replaces. Unlike the others, they don't
+// need the change to be stored.
+func (c *Checker) OfSchemas(change Change) []string {
+	if !change.Input && !change.Output {
+		return nil
+	}
+
+	offers, _ := registry.TenantOffers(c.o.Store, c.o.TenantID, change.AgentID)
+	return c.warnOf(offers, func(o *registry.Offer, p *registry.Peering) []string { return c.schemaProblems(o, p, change) })
 }
 
 // OfOffer returns the warnings for an offer that was put.

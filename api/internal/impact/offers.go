@@ -98,14 +98,7 @@ func (c *Checker) problems(o *registry.Offer, p *registry.Peering, change Change
 		found = append(found, copiesStay)
 	}
 
-	if c.outdatesSchema(o, change) {
-		remedy := "put the offer again"
-		if !p.Local.Customer {
-			remedy += ", and ask the buyer to repeat 'agentos offers use'"
-		}
-		found = append(found, "the buyer still has the previous schema, so its runs may be refused; "+remedy)
-	}
-	return found
+	return append(found, c.schemaProblems(o, p, change)...)
 }
 
 // keepsRunsLonger reports whether the customer's runs outlast the agent's retention period. If the
@@ -182,11 +175,27 @@ func (c *Checker) suppliedAgents(o *registry.Offer, reached *reach.Set) (agentID
 	return agentIDs
 }
 
-// outdatesSchema reports whether the change has replaced a schema of the offered agent or tool itself.
-func (c *Checker) outdatesSchema(o *registry.Offer, change Change) bool {
-	if !change.Schema {
-		return false
+// schemaProblems returns what a change of the schemas means for the buyer of an offer.
+func (c *Checker) schemaProblems(o *registry.Offer, p *registry.Peering, change Change) []string {
+	replaces := change.Input || change.Output
+	if !replaces || !c.changesOffered(o, change) {
+		return nil
 	}
+
+	if change.Output && o.FixesSchema() {
+		return []string{"the buyer still has the previous schema of the output, so its runs are refused or fail until it " +
+			"accepts the offer again; to avoid that, offer the new schema under another agent id"}
+	}
+
+	remedy := "ask the buyer to repeat 'agentos offers use'"
+	if p.Local.Customer {
+		remedy = "put the offer again"
+	}
+	return []string{"the buyer still has the previous schema, so its runs may be refused; " + remedy}
+}
+
+// changesOffered reports whether the change is one of the offered agent or tool itself.
+func (c *Checker) changesOffered(o *registry.Offer, change Change) bool {
 	if change.ToolID == "" {
 		return change.AgentID == o.AgentID
 	}

@@ -1,9 +1,7 @@
 package runs
 
 import (
-	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
@@ -45,12 +43,7 @@ func (h Handler) functionWarnings(a *agent.Agent) []string {
 // agentImpact warns of what a stored agent means for buyers, for members and for the agent's model.
 // before may be nil.
 func (h Handler) agentImpact(before, after *agent.Agent) []string {
-	change := impact.Change{AgentID: after.ID}
-	if before != nil {
-		change.Schema = schemaReplaced(before.InputSchema, after.InputSchema) ||
-			schemaReplaced(before.OutputSchema, after.OutputSchema)
-	}
-
+	change := agentChange(before, after)
 	found := h.warnings().OfImpact(h.Auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
 	found = append(found, h.toolSupportWarnings(after)...)
 	return append(found, h.functionWarnings(after)...)
@@ -58,21 +51,32 @@ func (h Handler) agentImpact(before, after *agent.Agent) []string {
 
 // toolImpact is agentImpact for a tool.
 func (h Handler) toolImpact(before, after *agent.Tool) []string {
-	change := impact.Change{ToolID: after.ID}
-	if before != nil {
-		change.Schema = schemaReplaced(before.ModelSchema(), after.ModelSchema())
-	}
-
+	change := toolChange(before, after)
 	found := h.warnings().OfImpact(h.Auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
 	return append(found, h.loginMemoryWarnings(after)...)
 }
 
-// schemaReplaced reports whether two schemas differ in more than their formatting.
-func schemaReplaced(before, after json.RawMessage) bool {
-	var a, b any // nil for a missing schema
-	_ = json.Unmarshal(before, &a)
-	_ = json.Unmarshal(after, &b)
-	return !reflect.DeepEqual(a, b)
+func agentChange(before, after *agent.Agent) impact.Change {
+	change := impact.Change{AgentID: after.ID}
+	if before != nil {
+		change.Input = !agent.ExtendsSchema(before.InputSchema, after.InputSchema)
+		change.Output = !agent.ExtendsSchema(before.OutputSchema, after.OutputSchema)
+	}
+	return change
+}
+
+func toolChange(before, after *agent.Tool) impact.Change {
+	change := impact.Change{ToolID: after.ID}
+	if before != nil {
+		change.Input = !agent.ExtendsSchema(before.ModelSchema(), after.ModelSchema())
+	}
+	return change
+}
+
+// warnOfSchemas names in a plan the buyers whose schemas a change would outdate.
+func (h Handler) warnOfSchemas(change impact.Change) {
+	found := h.warnings().OfImpact(h.Auth.TenantID, func(k *impact.Checker) []string { return k.OfSchemas(change) })
+	h.BodyWarnings = append(h.BodyWarnings, found...)
 }
 
 // toolSupportWarnings warns of an agent that has tools although its model can't call tools. Like

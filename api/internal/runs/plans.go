@@ -34,6 +34,9 @@ func (h Handler) agentPlanner() *request.PutPlanner[agent.Agent, agent.Agent] {
 			if activates && h.Planned != nil {
 				h.BodyWarnings = append(h.BodyWarnings, "This lifts a stop: the stored agent is inactive.")
 			}
+			if err == nil && h.Planned != nil {
+				h.warnOfSchemas(agentChange(before, &a))
+			}
 			return before, &a, err
 		},
 	}
@@ -76,6 +79,7 @@ func (h Handler) toolPlanner() *request.PutPlanner[agent.Tool, agent.Tool] {
 			before, after, err = catalog.PlanTool(h.Context(), by, request.Latest(), t, planned.ReplacedTool)
 			if err == nil && h.Planned != nil { // a put gets this warning after it has succeeded
 				h.BodyWarnings = append(h.BodyWarnings, toolauth.ChangeWarnings(before, after)...)
+				h.warnOfSchemas(toolChange(before, after))
 			}
 			return before, after, err
 		},

@@ -43,6 +43,8 @@ type Record struct {
 	TriggerID string `json:"trigger_id,omitempty"`
 	// BacklogExempt is Meta.BacklogExempt.
 	BacklogExempt bool `json:"backlog_exempt,omitempty"`
+	// Call is Request.Call.
+	Call *run.ToolCall `json:"call,omitempty"`
 	// Route is set if a route has placed the run in this cluster.
 	Route *run.LocalRoute `json:"route,omitempty"`
 }
@@ -68,6 +70,7 @@ func (rec *Record) DecodeRequest() (run.Request, error) {
 		return req, fmt.Errorf("run: failed to decode request: %w", err)
 	}
 	req.Options, req.Given = *rec.Options, 0
+	req.Call = rec.Call
 	return req, nil
 }
 

@@ -3,6 +3,7 @@ package state
 import (
 	"strconv"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
@@ -65,6 +66,8 @@ type InboundRecord struct {
 	// FixedSchema and Contacts are those of the run's offer.
 	FixedSchema bool     `json:"fixed_schema,omitempty"`
 	Contacts    []string `json:"contacts,omitempty"`
+	// Schemas are those of the agent at the run's admission, if its offer fixes the schema.
+	Schemas *agent.Schemas `json:"schemas,omitempty"`
 	// InheritedTooling says that the origin didn't write the lists of tools for this run.
 	InheritedTooling bool `json:"inherited_tooling,omitempty"`
 	// Superseded says that the run's end here is not its end at the origin.
