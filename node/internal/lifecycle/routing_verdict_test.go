@@ -123,6 +123,11 @@ func obstacles() map[string]obstacle {
 			repair: func(s *verdictScene) { s.offer(s.globex, s.buyer, routedFeeUSD) },
 			meets:  "price_changed", remedy: acceptPrice, scope: ofTenant, lasts: true,
 		},
+		"schema_changed": {
+			cause:  func(s *verdictScene) { s.setOutputSchema([]byte(`{"type":"object","required":["total"]}`)) },
+			repair: func(s *verdictScene) { s.setOutputSchema(nil) },
+			meets:  "schema_changed", remedy: acceptPrice, scope: ofTenant, lasts: true,
+		},
 		"offer_withdrawn": {
 			cause:  func(s *verdictScene) { s.setAgentStatus("inactive") },
 			repair: func(s *verdictScene) { s.setAgentStatus("active") },
@@ -403,6 +408,14 @@ func (s *verdictScene) setAgentStatus(status string) {
 	s.w.must(err)
 
 	sold.Status = status
+	s.succeed(s.globex.PutAgent(s.w.ctx(), routedAgentID, *sold))
+}
+
+func (s *verdictScene) setOutputSchema(schema []byte) {
+	sold, err := s.globex.GetAgent(s.w.ctx(), routedAgentID)
+	s.w.must(err)
+
+	sold.OutputSchema = schema
 	s.succeed(s.globex.PutAgent(s.w.ctx(), routedAgentID, *sold))
 }
 
