@@ -126,6 +126,7 @@ func TestOffers(t *testing.T) {
 	t.Run("search", func(t *testing.T) { offerSearch(t, c.market(t)) })
 	t.Run("reports", func(t *testing.T) { offerReports(t, c.market(t)) })
 	t.Run("pinned text", func(t *testing.T) { offerText(t, c.market(t)) })
+	t.Run("new version", func(t *testing.T) { followChangeGuide(t, c.market(t)) })
 	t.Run("resale", func(t *testing.T) { offerResale(t, c.market(t)) })
 	t.Run("ends", func(t *testing.T) { offerEnds(t, c.market(t)) })
 }
