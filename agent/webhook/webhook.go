@@ -113,6 +113,8 @@ type News struct {
 	Data    Data      `json:"data"`
 	// Buyer is the tenant of this cluster that the run works for, if any. Receivers are not told.
 	Buyer tenancy.LocalBuyer `json:"-"`
+	// Callers are the agents of the runs above, if the run waits for a person. Their webhooks are told too.
+	Callers []string `json:"-"`
 }
 
 // Data says which run an event belongs to. The receiver reads the rest with its own rights.
@@ -123,11 +125,16 @@ type Data struct {
 	Labels         map[string]string `json:"labels"`
 	ConversationID string            `json:"conversation_id,omitempty"`
 	ReplacedBy     string            `json:"replaced_by,omitempty"`
+	// RootRunID is the topmost run above this one, or the run itself.
+	RootRunID string `json:"root_run_id,omitempty"`
+	// Needs says what the calls of a waiting run need, in sorted order.
+	Needs []string `json:"needs,omitempty"`
 }
 
 // wants reports whether w is to be told of n.
 func (w *Webhook) wants(n *News) bool {
-	ofOtherAgent := w.AgentIDs != nil && !slices.Contains(w.AgentIDs, n.Data.AgentID)
+	selects := func(agentID string) bool { return slices.Contains(w.AgentIDs, agentID) }
+	ofOtherAgent := w.AgentIDs != nil && !selects(n.Data.AgentID) && !slices.ContainsFunc(n.Callers, selects)
 	if !slices.Contains(w.Events, n.Type) || ofOtherAgent {
 		return false
 	}

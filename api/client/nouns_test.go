@@ -102,6 +102,7 @@ func differences() []string {
 		"Resolution.images", "Resolution.session_lost", "Usage.rows.cache*", "Usage.rows.reasoning_tokens",
 		// A released anonymous struct can't gain fields. See TestQuotas, and Run.ReplacedBy.
 		"Quotas*.runs.max_waiting_runs", "Quotas*.storage.max_file_bytes", "Delivery.data.replaced_by",
+		"Delivery.data.root_run_id", "Delivery.data.needs",
 		"RunCreate.idempotency_key", // sent as a header
 	}
 }

@@ -169,7 +169,7 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 			return err
 		}
 	}
-	return st.Notify(tx, string(v.ID), event.Type(v.Type), at)
+	return st.Notify(tx, string(v.ID), event.Type(v.Type), v.Payload, at)
 }
 
 // CheckReadable refuses payloads from other organisations that readers of the run could not use: a final event has to say how the run

@@ -192,6 +192,9 @@ func evalReopen(tx storage.Tx, a reopenArgs) (none struct{}, err error) {
 		if err := st.CallsChanged(tx); err != nil {
 			return err
 		}
+		if err := st.NotifyReopened(tx, c); err != nil {
+			return err
+		}
 		c.Resolved, c.Refused = nil, a.Why
 		return st.SaveCall(tx, c)
 	})

@@ -11,11 +11,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/internal/field"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -338,55 +336,13 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 	if err := st.NoteResults(tx, d.Type, d.Payload); err != nil {
 		return err
 	}
-	if err := st.Notify(tx, d.ID, d.Type, at); err != nil {
+	if err := st.Notify(tx, d.ID, d.Type, d.Payload, at); err != nil {
 		return err
 	}
 	if err := st.NotifyOrigin(tx, d.Type); err != nil {
 		return err
 	}
 	return st.AddSpendToAncestors(tx, before)
-}
-
-// Notify tells the tenant's webhooks, and receivers outside, of the journal's latest event, if it's one that they may hear of.
-func (st *State) Notify(tx storage.Tx, eventID string, t event.Type, at time.Time) error {
-	notable := t.Final() || t == event.RunWaiting
-	if !notable || !st.Exported() {
-		return nil
-	}
-	if err := feed.Note(tx, st.TenantID, st.RunID, st.Sequence, t.Final()); err != nil {
-		return err
-	}
-	if st.Candidate { // a receiver would take the draft's answer for the agent's
-		return nil
-	}
-	return webhook.Notify(tx, st.TenantID, func() (*webhook.News, error) { return st.news(tx, eventID, t, at) })
-}
-
-// Exported reports whether receivers outside of the cluster are told of the run.
-func (st *State) Exported() bool { return !st.IsCheck() && st.ReplayOf == "" }
-
-// news returns what webhooks are told of an event.
-func (st *State) news(r storage.Reader, eventID string, t event.Type, at time.Time) (*webhook.News, error) {
-	n := &webhook.News{EventID: eventID, Type: string(t), Time: at, Data: webhook.Data{
-		RunID: st.RunID, AgentID: st.AgentID, Status: string(st.Status), Labels: map[string]string{}, ConversationID: st.ConversationID,
-	}}
-	// Only the labels are decoded: the input beside them may be large, and all writes wait. A run
-	// whose record is damaged has none.
-	raw, err := r.Get(st.RecordKey())
-	for _, name := range []string{"request", "context", "labels"} {
-		raw = JSONMember(raw, name)
-	}
-	var labels map[string]string
-	if json.Unmarshal(raw, &labels) == nil && labels != nil {
-		n.Data.Labels = labels
-	}
-	if err == nil {
-		n.Data.ReplacedBy, err = st.ReplacedBy(r)
-	}
-	if err == nil {
-		n.Buyer, err = st.LocalBuyer(r)
-	}
-	return n, err
 }
 
 // JSONMember returns the value of a member of a JSON object, or nil.
