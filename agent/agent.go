@@ -67,6 +67,10 @@ const (
 	PartnerMemory = "partner"
 )
 
+// Empty reports whether the agent has neither instructions nor tools, like the one that a broker defines
+// for its supplier's agent.
+func (a *Agent) Empty() bool { return a.Instructions == "" && len(a.ToolIDs) == 0 && a.OnlyTool == "" }
+
 // MarshalJSON implements json.Marshaler. Members without a value are written as empty or null instead of being left out.
 func (a Agent) MarshalJSON() ([]byte, error) {
 	type plain Agent

@@ -77,7 +77,7 @@ func TestPeerings_Refusals(t *testing.T) {
 		"cut":                  {change: func(_ *testing.T, s string) string { return s[:len(s)-9] }, status: 400, says: "it is malformed"},
 		"expected another": {
 			body:   func(token string) string { return `{"token":"` + token + `","expect_fingerprint":"` + other + `"}` },
-			status: 403, says: "does not match the expected fingerprint",
+			status: 403, says: "does not match the expected fingerprint " + other,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -56,7 +56,7 @@ func (n *Node) newPlacer() (*placement.Placer, *breaker.Monitor) {
 		Circuits: circuits, Monitor: monitor, FreeSlots: n.freeSlots, Hurry: n.federation.peers.Hurry,
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
 		Unmet:   n.federation.peers.Unmet,
-		Confirm: n.federation.peers.Confirm, AwaitPeers: n.federation.peers.AwaitLoaded,
+		Confirm: n.federation.peers.Confirm, AwaitPeers: n.federation.peers.AwaitLoaded, Poll: n.federation.peers.Poll,
 		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: features,
 		LedgerStopped: n.w.ledger.Stopped, Local: n.cluster.peerings, LocalNodes: n.federation.local.Nodes,
 		OfferedSchema: offer.NewSchemaCache(n.federation.peers).Output,

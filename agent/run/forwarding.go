@@ -90,6 +90,8 @@ type Forwarding struct {
 	Salt      []byte     `json:"salt,omitempty"`
 	ClusterID string     `json:"cluster_id,omitempty"`
 	Sent      *SentOffer `json:"sent,omitempty"`
+	// Restrictions let a held run be placed again. A run without them keeps its targets.
+	Restrictions *Restrictions `json:"restrictions,omitempty"`
 	// Failover is set if the run's route replaces runs that are lost or have failed.
 	Failover *Failover `json:"failover,omitempty"`
 }
@@ -292,6 +294,7 @@ type Restrictions struct {
 	Selector *Selector `json:"selector,omitempty"`
 	Features []string  `json:"features,omitempty"`
 	StepsAt  *string   `json:"steps_at,omitempty"`
+	NoResale bool      `json:"no_resale,omitempty"`
 }
 
 // ClusterKey identifies the target's cluster.

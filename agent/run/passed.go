@@ -101,7 +101,7 @@ func (r *Refusal) verdictCode() VerdictCode {
 // Left returns why the target with an index doesn't have the run, and whether that is known.
 func (f *Forwarding) Left(index int) (why PassedTarget, known bool) {
 	t := &f.Targets[index]
-	if refusal, refused := f.Refusals[index]; refused {
+	if refusal, refused := f.RefusalOf(index); refused {
 		why = t.Passed(refusal.verdictCode(), refusal.Message)
 		why.Sent = !refusal.Unsent
 		return why, true
@@ -117,19 +117,15 @@ func (f *Forwarding) Left(index int) (why PassedTarget, known bool) {
 // PassedOver returns the targets that the run has passed over or left. It omits the current target,
 // unless the run is held and that target has refused it.
 func (f *Forwarding) PassedOver() []PassedTarget {
-	if len(f.Skipped)+len(f.Refusals) == 0 {
-		return nil
-	}
-
 	list := slices.Clone(f.Skipped)
 	for i := range f.Targets {
-		if _, refused := f.Refusals[i]; refused {
+		if _, refused := f.RefusalOf(i); refused {
 			why, _ := f.Left(i)
 			list = WithPassed(list, why)
 		}
 	}
 
-	if _, refused := f.Refusals[f.Next]; refused && f.Phase == Held {
+	if _, refused := f.RefusalOf(f.Next % len(f.Targets)); refused && f.Phase == Held {
 		return list
 	}
 	return slices.DeleteFunc(list, f.Target().Passed("", "").SameTarget)

@@ -30,6 +30,11 @@ type Placing struct {
 	Via []string
 	// NoResale leaves out the targets whose offers the tenant has accepted.
 	NoResale bool
+	// NoSubcontracts says that the run was sold under terms that keep it in this tenant.
+	NoSubcontracts bool
+	// Held says that the run exists, and waits for a target. Placed.Targets then has all places to which
+	// the route leads, with their objections, and it is no error if none takes the run.
+	Held bool
 	// StepsAt, if set, is the only cluster that may take the run, because it has the steps that the
 	// run continues: a peering's id, or "" for this cluster.
 	StepsAt *string
@@ -107,6 +112,8 @@ type Target struct {
 	NoClientTools bool `json:"no_client_tools,omitempty"`
 	// RestoreValues says that the peer gets placeholders in place of marks, which are restored in its answers.
 	RestoreValues bool `json:"restore_values,omitempty"`
+	// Objection is set while the target's verdict says that it would not take the run.
+	Objection *Objection `json:"objection,omitempty"`
 	// Tier keeps the run from this target while one with a lower tier is merely busy.
 	Tier int `json:"tier,omitempty"`
 	// Moved says that the run prefers the executor of its conversation's last turn, which is another.

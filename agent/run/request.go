@@ -347,6 +347,8 @@ type Meta struct {
 	// tool. NoResale keeps the run from the offers that the tenant has accepted.
 	ExplicitTooling, NoResale bool
 	UnknownTool               error
+	// NoSubcontracts is Placing.NoSubcontracts.
+	NoSubcontracts bool
 	// LastTurn is the run that the partner names as the previous turn of its conversation, or "".
 	LastTurn string
 

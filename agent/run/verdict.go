@@ -15,6 +15,11 @@ func (v *Verdict) OK() bool { return v.Code == VerdictOK }
 // VerdictCode is VerdictOK, or the reason why a target can't take a run.
 type VerdictCode string
 
+// NeedsConsent reports whether the code says that the buyer has to accept the offer again.
+func (c VerdictCode) NeedsConsent() bool {
+	return c == VerdictPriceChanged || c == VerdictTermsNotAccepted
+}
+
 // The codes of a verdict.
 const (
 	VerdictOK VerdictCode = "ok"
@@ -33,9 +38,10 @@ const (
 
 	// A run waits for such a target if no other one takes it.
 	VerdictUnreachable VerdictCode = "unreachable"
+	VerdictRejected    VerdictCode = "rejected"
 	VerdictNotReady    VerdictCode = "not_ready"
 
-	// Such a target would refuse the run, according to its last report. It is ranked last.
+	// Such a target would refuse the run, according to its last report. It is ranked last, with an Objection.
 	VerdictTermsNotAccepted VerdictCode = "terms_not_accepted"
 	VerdictPriceChanged     VerdictCode = "price_changed"
 	VerdictSchemaChanged    VerdictCode = "schema_changed"

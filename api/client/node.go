@@ -110,6 +110,8 @@ type Capabilities struct {
 	Grants []Grant `json:"grants"`
 	// Offers are the peer's offers to the caller's tenant, or to all tenants for a platform administrator.
 	Offers []OfferSummary `json:"offers,omitempty"`
+	// MissingAgents are those that a peer's grant names, but whose runs the peer would refuse.
+	MissingAgents []MissingAgent `json:"missing_agents,omitempty"`
 	// Contract is the range of wire contract versions that the node supports.
 	Contract struct {
 		Min string `json:"min"`

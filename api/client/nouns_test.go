@@ -94,7 +94,7 @@ func differences() []string {
 		"Message.reasoning_content",
 		// Only other nodes need these.
 		"Capabilities.cards", "Capabilities.cas", "Capabilities.members", "Capabilities.nodes",
-		"Capabilities.other_agents", "OfferSummary.details", "OfferSummary.timeout_ms",
+		"Capabilities.other_agents", "Capabilities.unaccepted_offers", "OfferSummary.details", "OfferSummary.timeout_ms",
 		// The responses that the client decodes into these types never have the fields.
 		"Auth.session", "ReceiptSummary.prev", "ReceiptUsage.cache*", "ReceiptUsage.reasoning_tokens",
 		"ReceiptUsage.estimated", "WaitingCall.input", "WaitingCall.parent_call_id", "WaitingCall.separate_approver",

@@ -97,3 +97,11 @@ func (c *Client) PingPeer(ctx context.Context, name string) (*Pong, error) {
 	template, parts := peerPath(name)
 	return change[Pong](ctx, c, http.MethodPost, "ping", template+":ping", nil, parts...)
 }
+
+// MissingAgent is a peer's agent, with the tenant here whose runs of it the peer would refuse.
+type MissingAgent struct {
+	TenantID string `json:"tenant_id"`
+	AgentID  string `json:"agent_id"`
+	// Defined says that the agent exists, but is turned off or can't be executed under its offer.
+	Defined bool `json:"defined,omitempty"`
+}

@@ -33,6 +33,9 @@ const OfferContacts Feature = 23
 // ConfirmedRepeats means that the store refuses to repeat a run's effect without a confirmation.
 const ConfirmedRepeats Feature = 23
 
+// HeldRunsFollow covers the command that brings the targets of a held run up to date with their verdicts.
+const HeldRunsFollow Feature = 23
+
 // PersonalMemory means that a person's key has its own memory if the request names no user.
 const PersonalMemory Feature = 23
 

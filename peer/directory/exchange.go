@@ -257,7 +257,18 @@ func refusal(address, path string, status int, body []byte) error {
 	case duplicateIdentity:
 		return err.Because(errDuplicate)
 	}
+	if status == http.StatusUnauthorized {
+		return err.Because(errRejected)
+	}
 	return err
+}
+
+var errRejected = errors.New("directory: the peer doesn't accept this node's certificate")
+
+// isRejection reports whether a poll has failed because the peer refuses this node, on a new connection or an open one.
+func isRejection(err error) bool {
+	path, unconnected := errors.AsType[*carrier.Error](err)
+	return errors.Is(err, errRejected) || unconnected && path.Failed().Remedy == carrier.RefusedRemedy
 }
 
 // PingResult is the result of Ping.

@@ -105,9 +105,10 @@ func (d *Directory) unconfirmed(r *relation) (pollers []*poller) {
 }
 
 // awaitReport waits briefly until the directory has a report that has just been stored. Whoever
-// waits in Confirm then finds it.
+// waits in Confirm or Poll then finds it.
 func (p *poller) awaitReport(ctx context.Context, stored func() bool) {
-	if p.last == nil || !p.last.idle { // only this goroutine writes p.last
+	wasIdle := p.last != nil && p.last.idle // only this goroutine writes p.last
+	if !wasIdle && !p.awaited {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

@@ -46,6 +46,8 @@ type poller struct {
 	last    *result // nil before the first attempt; guarded by Directory.mu
 	// replaced is closed when last has been replaced, or never will be. It is guarded by Directory.mu.
 	replaced chan struct{}
+	// begun counts the polls, and wanted is the latest for which somebody waits. They are guarded by Directory.mu.
+	begun, wanted int
 
 	// The following fields are used only by run.
 	stackID          string // the node that answered last
@@ -54,17 +56,20 @@ type poller struct {
 	caps             registry.Capabilities
 	answered         bool // at least once
 	failures         int
-	searches         int // polls that were made to meet more nodes
+	awaited          bool // somebody waits for the present poll
+	searches         int  // polls that were made to meet more nodes
 }
 
 // result is the state of a listener at the last attempt.
 type result struct {
 	stackID               string // the node that answered last
 	reachable, ready      bool
+	rejects               bool // the listener refuses this node
 	free                  int
 	reason                string
 	lastExchange, nextTry *time.Time
 
+	poll int       // the attempt's number
 	at   time.Time // when the attempt ended
 	idle bool      // the next attempt comes late, because the peering is idle
 }
@@ -102,6 +107,10 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 		case <-timer.C:
 		}
 
+		if p.begin() {
+			writes = rate.NewLimiter(writes.Limit(), writes.Burst())
+		}
+
 		last = time.Now()
 		a, err := p.poll(ctx)
 		if ctx.Err() != nil {
@@ -116,6 +125,16 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 		next = p.recordPoll(a, err)
 		timer.Reset(time.Until(next))
 	}
+}
+
+// begin counts a poll, and reports whether Poll waits for its report.
+func (p *poller) begin() bool {
+	p.d.mu.Lock()
+	defer p.d.mu.Unlock()
+
+	p.begun++
+	p.awaited = p.begun <= p.wanted
+	return p.awaited
 }
 
 // recordPoll publishes the result of a poll, and returns the time of the next one.
@@ -192,12 +211,14 @@ func (p *poller) publish(a *answer, err error) (next time.Time) {
 		l.ready, l.free = a.load(&p.caps)
 	}
 	if err != nil {
+		l.rejects = isRejection(err)
 		l.reason = fault.Of(err).Message
 		if fault.Is(err, fault.Internal) {
 			l.reason = err.Error()
 		}
 	}
 	p.d.mu.Lock()
+	l.poll = p.begun
 	l.idle = l.ready && l.free > 0 && p.r.idle() // old bad news would turn runs away
 	next = l.at.Add(p.pause(l.idle))
 	l.nextTry = new(next.UTC())

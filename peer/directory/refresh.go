@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -34,6 +35,35 @@ func (d *Directory) Refresh(ctx context.Context, peeringID string, current func(
 			}
 		}
 		return false
+	})
+}
+
+// Poll asks the responding listeners of the peerings for their reports, and waits for the results. Concurrent
+// callers share a poll that has begun after their calls.
+func (d *Directory) Poll(ctx context.Context, peeringIDs ...string) {
+	wanted := make(map[*poller]int)
+
+	d.mu.Lock()
+	for _, peeringID := range peeringIDs {
+		for _, p := range cmp.Or(d.relations[peeringID], new(relation)).pollers {
+			if p.last != nil && p.last.reachable {
+				p.wanted = p.begun + 1
+				wanted[p] = p.wanted
+				retry.Signal(p.now)
+			}
+		}
+	}
+	d.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout+recheckTimeout+time.Second)
+	defer cancel()
+
+	_ = retry.Poll(ctx, refreshEvery/10, func() bool { // or the former reports decide
+		d.mu.Lock()
+		defer d.mu.Unlock()
+
+		maps.DeleteFunc(wanted, func(p *poller, poll int) bool { return p.last.poll >= poll })
+		return len(wanted) == 0
 	})
 }
 

@@ -203,6 +203,7 @@ func (r *relation) peer(stored *registry.Report) registry.Peer {
 		return q
 	}
 	q.Address, q.NextTryAt, q.Reason = address, last.nextTry, last.reason
+	q.Rejects = last.rejects
 	if last.stackID == stored.StackID && last.lastExchange != nil && last.lastExchange.After(*q.LastExchangeAt) {
 		q.LastExchangeAt = last.lastExchange
 	}

@@ -69,7 +69,7 @@ func (r *relay) candidates() (targets []int) {
 
 	for i := range r.run.Targets {
 		target := (r.run.Next + i) % len(r.run.Targets)
-		if r.run.Refusals[target].Permanent {
+		if r.run.Refusals[target].Permanent || r.run.Targets[target].Barred() {
 			continue
 		}
 
@@ -113,18 +113,31 @@ func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
 	if len(grants) == len(r.run.Targets) && r.maxHold() == 0 { // no target can appear, and losing one ends nothing
 		changed = nil
 	}
-	select {
-	case <-r.ticket.Ready():
-		if r.ticket.Admits(grants...) {
-			return nil
+
+	for {
+		select {
+		case <-r.ticket.Ready():
+			if r.ticket.Admits(grants...) {
+				return nil
+			}
+			r.returnTicket() // the queue is full
+			return r.idle(nil, refusedPause)
+
+		case <-r.reviewTimer():
+			reviewed, err := r.review()
+			if err == nil && !reviewed {
+				continue // the run keeps its place
+			}
+			r.returnTicket()
+			return err
+
+		case <-changed:
+		case <-r.wake:
+		case <-time.After(time.Until(r.run.Deadline)):
+		case <-r.ctx.Done():
 		}
-		r.returnTicket() // the queue is full
-		return r.idle(nil, refusedPause)
-	case <-changed:
-	case <-r.wake:
-	case <-time.After(time.Until(r.run.Deadline)):
-	case <-r.ctx.Done():
+
+		r.returnTicket()
+		return r.load()
 	}
-	r.returnTicket()
-	return r.load()
 }

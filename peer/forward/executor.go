@@ -81,7 +81,7 @@ func NotTaken(err error) bool { return errors.As(err, new(notTaken)) }
 func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID string, create run.Request, meta run.Meta) (_ *Forwarded, replayed bool, index uint64, err error) {
 	a, err := e.arrival(by, req, agentID, create, meta)
 	if err == nil {
-		err = e.checkResale(ctx, &by.Peering, a)
+		err = e.restrictRoutes(ctx, &by.Peering, a)
 	}
 	if err == nil {
 		err = e.addMemoryScopes(ctx, by, a)

@@ -74,6 +74,9 @@ type Options struct {
 	Holder Holder
 	Leases Leases
 	Peers  Peers
+	// ReviewTargets brings the targets of a held run up to date, and reports whether the run has changed.
+	// It may be nil if no target has an objection.
+	ReviewTargets func(ctx context.Context, f *outbound.Forward) (changed bool, err error)
 	// Limiter admits runs to busy peers; nil means a new one.
 	Limiter *limiter.Set
 	// Confirm brings what Peers knows about idle peerings and unpolled nodes up to date, and reports

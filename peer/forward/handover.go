@@ -47,11 +47,12 @@ func (r *relay) unreachable(t *run.Target) error {
 // targetsUnreachable is unreachable for all targets that could still take a held run.
 func (r *relay) targetsUnreachable() error {
 	for i := range r.run.Targets {
-		if r.run.Refusals[i].Permanent {
+		t := &r.run.Targets[i]
+		if r.run.RuledOut(i) || t.Local || len(r.f.nodes(t)) > 0 { // another member would get no further
 			continue
 		}
 
-		if err := r.unreachable(&r.run.Targets[i]); err != nil {
+		if err := r.unreachable(t); err != nil {
 			return err
 		}
 	}

@@ -25,7 +25,8 @@ func (r *relay) hold(changed <-chan struct{}) error {
 	}
 
 	limit := r.maxHold()
-	if limit == 0 {
+	if limit == 0 || r.awaitsRoom() {
+		r.unreachableSince = time.Time{}
 		return r.idle(changed, longPause)
 	}
 
@@ -53,7 +54,7 @@ func (r *relay) revokedTargets() (organization string, all bool) {
 	}
 
 	for i := range r.run.Targets {
-		if r.run.Refusals[i].Permanent {
+		if r.run.RuledOut(i) {
 			continue
 		}
 

@@ -51,6 +51,8 @@ type relay struct {
 	// unreachableSince is since when no target of the held run has been reachable, by Options.Now;
 	// zero if one is.
 	unreachableSince time.Time
+	// reviewedAt is when the held run's targets were last reviewed; zero if they never were.
+	reviewedAt time.Time
 
 	// input is the digest of the latest request's input, until it has been stored with the first events.
 	input *run.InputDigest
@@ -283,6 +285,10 @@ func (r *relay) offer() error {
 	}
 
 	changed := r.f.peersChanged()
+	if reviewed, err := r.review(); err != nil || reviewed {
+		return err
+	}
+
 	target, peer, busy := r.choose()
 	if target < 0 && r.tries == 0 {
 		if err := r.screen(); err != nil {

@@ -20,6 +20,9 @@ func (r *relay) skipped(chosen int) (list []run.PassedTarget) {
 
 func (r *relay) whySkipped(t *run.Target) run.PassedTarget {
 	const moved = "The conversation's last turn was executed elsewhere."
+	if t.Barred() {
+		return t.Passed(run.VerdictCode(t.Objection.Reason), t.Objection.Message)
+	}
 	if t.Local {
 		return t.Passed(run.PassedMoved, moved)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/inbound"
@@ -82,17 +83,25 @@ func howToAccept(r storage.Reader, p *registry.Peering, agentID string) (string,
 	return fmt.Sprintf("with 'agentos offers use %s/%s'", cluster.Organization, agentID), nil
 }
 
-// checkResale keeps a run from the offers that the hosting tenant uses, unless the grant names its
-// agent or that is offered.
-func (e *Executor) checkResale(ctx context.Context, p *registry.Peering, a *inbound.Arrival) error {
+// restrictRoutes keeps a run from the routes that its terms rule out. An offer without subcontracts keeps it
+// in the hosting tenant. The offers that this tenant uses are only for an agent that is offered, or that
+// the grant names.
+func (e *Executor) restrictRoutes(ctx context.Context, p *registry.Peering, a *inbound.Arrival) error {
 	grant, ok := p.Export(a.Origin.TenantID)
-	if !ok || grant.Agents != nil {
+	if !ok {
 		return nil
 	}
+
 	return e.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		offer, err := registry.GetOffer(r, p.ID, &grant, a.AgentID)
-		a.Meta.NoResale = offer == nil
-		return err
+		if offer == nil {
+			a.Meta.NoResale = grant.Agents == nil
+			return err
+		}
+
+		buyerForbids := a.Terms != nil && !a.Terms.Subcontracts
+		a.Meta.NoSubcontracts = buyerForbids || !offer.At(time.Now()).Terms.Subcontracts
+		return nil
 	})
 }
 

@@ -108,10 +108,9 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 				"The expected fingerprint must have all 64 hexadecimal digits: ask the other organisation for the whole of it.")
 		}
 
-		// With the whole fingerprint, people could copy it from the error and skip the check.
 		return nil, false, 0, fault.New(fault.Forbidden,
-			"The invitation's CA fingerprint %.8s… does not match the expected fingerprint %.64s: confirm the fingerprint with "+
-				"the other organisation.", inv.CA, want)
+			"The invitation's CA fingerprint %.64s does not match the expected fingerprint %.64s: confirm the fingerprint with "+
+				"the other organisation, and don't copy it from this message.", inv.CA, want)
 	}
 	self, err := s.Self()
 	if err != nil {

@@ -80,7 +80,7 @@ func (d *decision) remote(p *Peer) *option {
 	d.checkRules(o)
 	d.checkPeering(o, p)
 	if !p.Reachable { // the following checks rely on its report, which is old
-		o.object(run.VerdictUnreachable, o.Organization+" is not responding.")
+		o.object(silence(&p.Peer))
 	}
 	d.checkAgreement(o, p)
 	d.checkAgent(o, p)
@@ -95,6 +95,14 @@ func (d *decision) remote(p *Peer) *option {
 		o.second = true
 	}
 	return o
+}
+
+// silence returns the verdict on a peer that can't be used for calls.
+func silence(p *registry.Peer) (run.VerdictCode, string) {
+	if p.Rejects {
+		return run.VerdictRejected, p.Organization + " responds, but refuses this cluster; it may have suspended or revoked the peering."
+	}
+	return run.VerdictUnreachable, p.Organization + " is not responding."
 }
 
 // checkRules checks o against the tenant's route and the caller's selector.

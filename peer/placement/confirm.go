@@ -26,6 +26,37 @@ func (p *Placer) awaitPeers(ctx context.Context) {
 	}
 }
 
+// confirmDecision asks the peers again whose reports may have kept a run from a target, and reports whether
+// it has waited for any. No run is refused by a report that is older than the run.
+func (p *Placer) confirmDecision(ctx context.Context, a *run.Placing, routes []*Route, made *Decision, fresh bool) bool {
+	switch {
+	case a.Held && fresh:
+		return p.poll(ctx, made.objecting)
+
+	case a.Held: // its relay comes back soon
+		p.hurry(made.objecting)
+		return false
+
+	case a.Explain, !made.found():
+		polled := !a.Explain && p.poll(ctx, made.refusing)
+		return p.confirm(ctx, a, routes) || polled || p.confirmRefusals(ctx, made.refusing)
+	}
+	return p.confirmRefusals(ctx, made.refusing)
+}
+
+// poll waits for new reports of the peerings, and for the grants in those. It reports whether there were any.
+func (p *Placer) poll(ctx context.Context, peeringIDs []string) bool {
+	if len(peeringIDs) == 0 || p.o.Poll == nil {
+		return false
+	}
+
+	p.o.Poll(ctx, peeringIDs...)
+	if p.o.Local != nil {
+		_ = p.o.Local.Sync(ctx) // or the former grants decide
+	}
+	return true
+}
+
 // confirm polls the idle peerings to which a run may go, so that it isn't refused because of an old
 // report. It reports whether there were any.
 func (p *Placer) confirm(ctx context.Context, a *run.Placing, routes []*Route) bool {
@@ -65,7 +96,7 @@ func (p *Placer) confirmPeers(ctx context.Context, peers []Peer, selected func(P
 }
 
 // RemoteAgent returns one of RemoteAgents, or nil. Before it returns nil, it polls the idle and unpolled
-// peers to which the tenant's routes lead.
+// peers to which the tenant's routes lead, and those that have reported the agent as missing.
 func (p *Placer) RemoteAgent(ctx context.Context, by *tenancy.Auth, agentID string) (*RemoteAgent, error) {
 	p.awaitPeers(ctx)
 
@@ -86,7 +117,15 @@ func (p *Placer) RemoteAgent(ctx context.Context, by *tenancy.Auth, agentID stri
 		}
 
 		peers := p.related(p.o.Peers.ByName(targets(routes)))
-		if !p.confirmPeers(ctx, peers, isUnconfirmed) && !p.confirmLocal(ctx, routes) {
+		var lacking []string
+		for _, peer := range peers {
+			if peer.Capabilities.Missing(by.TenantID, agentID) != nil {
+				lacking = append(lacking, peer.PeeringID)
+			}
+		}
+
+		polled := p.poll(ctx, lacking)
+		if !p.confirmPeers(ctx, peers, isUnconfirmed) && !p.confirmLocal(ctx, routes) && !polled {
 			return nil, nil
 		}
 	}

@@ -31,6 +31,8 @@ type Decision struct {
 	missed []string
 	// refusing are the peerings of the targets that are known to refuse the run.
 	refusing []string
+	// objecting are the peerings of all targets of a held run that have an objection.
+	objecting []string
 }
 
 // found reports whether there is a place for the run.
@@ -52,6 +54,12 @@ func Decide(in *Input) *Decision {
 	made := &Decision{
 		Placed: d.placed(), agent: in.Here.Agent, route: d.route, passed: d.passedOver(), missed: d.missed(), refusing: d.refusing(),
 	}
+	for _, t := range made.Targets {
+		if in.Asked.Held && t.Objection != nil && t.PeeringID != "" {
+			made.objecting = append(made.objecting, t.PeeringID)
+		}
+	}
+
 	if !made.found() {
 		made.Missing = []string{}
 		made.resale = in.Asked.NoResale && d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.Terms != nil })
@@ -227,7 +235,7 @@ func (d *decision) placed() *run.Placed {
 		}
 		p.Candidates = append(p.Candidates, o.Candidate)
 
-		if o.Chosen && o.local {
+		if o.Chosen && o.local && !d.in.Asked.Held {
 			p.Local = true
 			if o.named {
 				p.StackID = o.StackID
@@ -237,7 +245,8 @@ func (d *decision) placed() *run.Placed {
 		// Any node of a cluster will do, so each cluster is asked only once, at its best node. This also
 		// applies to this cluster: the run returns to it if none of the targets before it takes the run.
 		at := cluster{o.target.PeeringID, o.target.ClusterID}
-		if !o.ok || p.Local || seen[at] {
+		listed := o.ok || d.in.Asked.Held && o.led
+		if !listed || p.Local || seen[at] {
 			continue
 		}
 
@@ -270,6 +279,7 @@ func (d *decision) addTarget(p *run.Placed, o *option) {
 	}
 
 	o.target.RouteID = p.RouteID
+	o.target.Objection = d.objectionOf(o)
 	o.target.NoClientTools = d.withholdsTools(o)
 	if d.unrouted(o) {
 		o.redact = DefaultRuleset
@@ -287,7 +297,7 @@ func (d *decision) addTarget(p *run.Placed, o *option) {
 	switch {
 	case len(p.Targets) == 0:
 		p.Redact = o.redact
-		p.Live = o.idle < 2
+		p.Live = o.idle < 2 && !o.target.Barred()
 		if o.pinned != nil {
 			p.InputSchema = o.pinned.InputSchema
 		}

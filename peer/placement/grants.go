@@ -15,6 +15,12 @@ func (d *decision) checkAgent(o *option, p *Peer) {
 	if d.agentID == anyAgent {
 		return
 	}
+	// checkTerms deals with an agent that is turned off, and with the agent of an offer.
+	missing := p.Capabilities.Missing(d.tenantID, d.agentID)
+	if missing != nil && !missing.Defined && o.pinned == nil {
+		o.fail(run.VerdictAgentMissing, "agent", "agent:"+d.agentID, "The agent %s is not hosted by the peer.", d.agentID)
+		return
+	}
 	if p.Capabilities != nil && p.Capabilities.OmitsAgents(d.tenantID) {
 		o.pass("agent", "The peer has omitted its list of agents, because it is too long.")
 		return

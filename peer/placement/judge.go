@@ -105,7 +105,7 @@ func (p *Placer) judgeNode(ctx context.Context, by *tenancy.Auth, node *registry
 }
 
 // judgeAt returns the verdict on one node of a route's target. turnedAway says that the obstacle is on the
-// peer's side, and no rule of the route.
+// peer's side, and neither a rule of the route nor the lack of its agent.
 func (p *Placer) judgeAt(route *Route, i int, node *registry.Peer) (verdict run.Verdict, turnedAway bool) {
 	in := p.inputFor(route, i)
 	if node.Source == registry.FromMember {
@@ -117,8 +117,9 @@ func (p *Placer) judgeAt(route *Route, i int, node *registry.Peer) (verdict run.
 
 	d := evaluate(in)
 	best := d.best()
-	lacking := []run.VerdictCode{run.VerdictNoGrant, run.VerdictAgentMissing, run.VerdictLedgerStopped}
-	return d.verdict(best), best.refuses || slices.Contains(lacking, best.objection)
+	lacksGrant := best.objection == run.VerdictNoGrant && route.Match.AgentID == anyAgent
+	refuses := best.refuses && best.objection != run.VerdictAgentMissing
+	return d.verdict(best), refuses || lacksGrant || best.objection == run.VerdictLedgerStopped
 }
 
 // inputFor returns an input without any places, for the plainest run that a route matches. Its route has

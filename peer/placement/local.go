@@ -64,6 +64,7 @@ func (p *Placer) localReport(ctx context.Context, peering *registry.Peering, a *
 
 	sold := p.ownAgent(ctx, grant.LocalTenantID, a.AgentID)
 	report := new(registry.Capabilities)
+	needsSupplier := p.NeedsSupplier(ctx, sold)
 
 	err := p.o.Routes.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		offer, err := registry.GetOffer(r, peering.ID, &grant, a.AgentID)
@@ -80,6 +81,11 @@ func (p *Placer) localReport(ctx context.Context, peering *registry.Peering, a *
 			report.Offers = []registry.OfferSummary{{
 				TenantID: a.Auth.TenantID, AgentID: a.AgentID, Conditions: offer.Conditions, OpenSchema: !offer.FixesSchema(),
 			}}
+		}
+
+		if offer != nil && active && needsSupplier && !offer.At(time.Now()).Terms.Subcontracts {
+			bought := registry.TenantAgent{TenantID: a.Auth.TenantID, AgentID: a.AgentID}
+			report.MissingAgents = []registry.MissingAgent{{TenantAgent: bought, Defined: true}}
 		}
 
 		if offer != nil {

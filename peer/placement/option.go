@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -26,6 +27,11 @@ type option struct {
 	objection run.VerdictCode
 	why       string
 	refuses   bool // its last report says that it would refuse the run
+
+	// These describe the first such refusal. uncertain says that the report doesn't prove it.
+	refusalCode fault.Code
+	resetsAt    *time.Time
+	uncertain   bool
 
 	local  bool
 	named  bool // the route or the caller names this node

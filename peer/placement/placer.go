@@ -59,6 +59,8 @@ type Options struct {
 	// Confirm brings what Peers knows about idle peerings and unpolled nodes up to date, and reports
 	// whether it had to.
 	Confirm func(ctx context.Context, peeringIDs ...string) bool
+	// Poll, if set, asks the nodes of peerings for their reports, and returns once Peers has those.
+	Poll func(ctx context.Context, peeringIDs ...string)
 	// AwaitPeers, if set, returns once Peers has read the store after this node's start.
 	AwaitPeers func(context.Context)
 	// Local has the peerings between this cluster's tenants, and LocalNodes returns the nodes of one.
@@ -98,6 +100,10 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 	if err != nil {
 		return nil, err
 	}
+	if a.NoSubcontracts {
+		routes = p.confineSold(ctx, &a, routes)
+	}
+
 	elsewhere := a.StepsAt != nil && *a.StepsAt != ""
 	plain := !fresh && !a.Explain && a.Selector == nil && !elsewhere && a.Auth.PolicyContext.Region == ""
 	if plain && !slices.ContainsFunc(routes, func(r *Route) bool {
@@ -111,6 +117,8 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 		return nil, err
 	case made.found() && a.Lost != nil:
 		return p.onlyRepeatable(&a, made.Placed)
+	case a.Held:
+		return made.Placed, nil
 	case made.found():
 		p.watch(&a, made)
 		return made.Placed, nil
@@ -181,9 +189,7 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 	}
 	made := p.decideWithHealth(ctx, in)
 
-	explains := a.Explain || !made.found()
-	confirmed := explains && p.confirm(ctx, a, routes)
-	if confirmed || p.confirmRefusals(ctx, made.refusing) {
+	if p.confirmDecision(ctx, a, routes, made, fresh) {
 		in.Peers, complete = p.peers(a, routes)
 		made = p.decideWithHealth(ctx, in)
 	}

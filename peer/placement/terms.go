@@ -1,7 +1,9 @@
 package placement
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -66,11 +68,22 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 	offer, isOffered := d.offerOf(p.Capabilities, d.agentID)
 	offered := offer.At(d.in.Now).Terms
 
+	missing := p.Capabilities.Missing(d.tenantID, d.agentID)
+	onlyForOffers := grant.Agents != nil && !grant.ShowsAgents()
+	needsOffer := o.pinned != nil && (onlyForOffers || missing != nil)
+	if missing != nil && !missing.Defined {
+		o.refusalCode = fault.NotFound
+	}
+
 	switch {
 	case d.judgesEveryAgent() && d.allPriced(p.Capabilities, grant.Agents):
 		d.refuse(o, run.VerdictTermsNotAccepted, "Each agent of the grant has a price, which only a route for that agent can accept.")
-	case !isOffered && o.pinned != nil && grant.Agents != nil && !grant.ShowsAgents(): // the grant exists only for offers
+	case !isOffered && needsOffer:
 		d.refuse(o, run.VerdictOfferWithdrawn, "%s doesn't offer the agent %s at present.", o.Organization, d.agentID)
+		o.uncertain = missing == nil // a grant that outlasts its offer allows free runs
+	case missing != nil && missing.Defined:
+		d.refuse(o, run.VerdictAgentMissing, "%s can't execute the agent %s: it is inactive, or its offer lacks --subcontracts.",
+			o.Organization, d.agentID)
 	case !offered.Priced():
 	case accepted == nil:
 		d.refuse(o, run.VerdictTermsNotAccepted, "The agent costs %s, but this price has not been accepted for the route.", offered.Price())
@@ -85,6 +98,7 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 
 	limit := d.in.Asked.Request.Options.MaxCostUSD
 	if limit != nil && accepted != nil && quota.NUSD(*limit) < int64(accepted.Fee) {
+		o.uncertain = o.uncertain || !o.refuses // the run's own limit refuses it before it is sent
 		d.refuse(o, run.VerdictRunOptions, "The run's cost limit of %s USD is too low for the price of %s.",
 			quota.FormatUSD(quota.NUSD(*limit)), accepted.Price())
 	}
@@ -126,26 +140,47 @@ func (d *decision) checkGrantLimits(o *option, report *registry.Capabilities, gr
 			resetsAt = b.ResetsAt
 		}
 	}
+	terms := offer.At(d.in.Now).Terms
 	if d.in.Now.Before(resetsAt) {
-		d.refuse(o, run.VerdictBudgetExhausted, "Another run would exceed the grant's budget, which resets at %s.",
-			resetsAt.UTC().Format(time.RFC3339))
+		d.refuseForBudget(o, grant, resetsAt.UTC(), terms.Priced())
 		return
 	}
 
-	fee := offer.At(d.in.Now).Terms.Fee
 	switch q := grant.Quotas; {
 	case q == nil:
 	case q.MaxConcurrentRuns != nil && *q.MaxConcurrentRuns == 0:
+		o.refusalCode = cmp.Or(o.refusalCode, fault.RateLimited)
 		d.refuse(o, run.VerdictGrantLimit, "The grant allows no concurrent runs.")
-	case q.MaxRunCostUSD != nil && quota.NUSD(*q.MaxRunCostUSD) < int64(fee):
-		d.refuse(o, run.VerdictGrantLimit, "The grant's limit on the cost of a run is below the price of %v.", fee)
+	case q.MaxRunCostUSD != nil && quota.NUSD(*q.MaxRunCostUSD) < int64(terms.Fee):
+		o.refusalCode = cmp.Or(o.refusalCode, fault.QuotaExceeded)
+		d.refuse(o, run.VerdictGrantLimit, "The grant's limit on the cost of a run is below the price of %v.", terms.Fee)
 	}
 }
 
-// refuse records that o would refuse the run. A real run is still offered there after all other targets,
-// because the peer's report may be outdated, and its refusal is exact.
+// refuseForBudget records that a grant's budget has no room for a run without a limit of its own.
+func (d *decision) refuseForBudget(o *option, grant *registry.Grant, resetsAt time.Time, priced bool) {
+	budget := grant.Budget()
+	if !o.refuses {
+		o.refusalCode = fault.QuotaExceeded
+		o.resetsAt = &resetsAt
+
+		takesTheRest := priced && budget != nil && budget.LowersCap()
+		o.uncertain = !takesTheRest && slices.Contains(d.in.Asked.Features, "run_limits") // a smaller run may fit
+	}
+
+	amount := ""
+	if budget != nil {
+		amount = fmt.Sprintf(" of %s USD per %s", quota.FormatUSD(quota.NUSD(budget.MaxCostUSD)), budget.Window)
+	}
+	d.refuse(o, run.VerdictBudgetExhausted, "Another run would exceed the grant's budget%s; the budget resets at %s.",
+		amount, resetsAt.Format(time.RFC3339))
+}
+
+// refuse records that o would refuse the run, with fault.Conflict unless o.refusalCode is set. A real run
+// keeps o as its last target, because the obstacle may be repaired while the run waits.
 func (d *decision) refuse(o *option, code run.VerdictCode, format string, args ...any) {
 	o.refuses = true
+	o.refusalCode = cmp.Or(o.refusalCode, fault.Conflict)
 	if d.in.Asked.Explain {
 		o.fail(code, "terms", "terms", format, args...)
 		return

@@ -51,7 +51,7 @@ func (d *decision) remedy(o *option) string {
 		return "agentos peerings resume " + o.Organization
 	case run.VerdictLedgerStopped:
 		return "agentos peerings statement " + o.Organization
-	case run.VerdictUnreachable, run.VerdictNotReady, run.VerdictIncompatible:
+	case run.VerdictUnreachable, run.VerdictRejected, run.VerdictNotReady, run.VerdictIncompatible:
 		if peer {
 			return "agentos peers check " + o.Organization
 		}

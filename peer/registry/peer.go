@@ -48,6 +48,10 @@ type Capabilities struct {
 	AgentsOmittedFor []string `json:"agents_omitted_for,omitempty"`
 	// RoutedAgents are further agents whose runs routes pass on, or AnyAgent. They are sent to peers only.
 	RoutedAgents []string `json:"routed_agents,omitempty"`
+	// MissingAgents are those that a grant names, but whose runs would all be refused. They are sent to peers only.
+	MissingAgents []MissingAgent `json:"missing_agents,omitzero"`
+	// UnacceptedOffers are the caller's offers whose present terms this cluster hasn't accepted. They are sent to peers only.
+	UnacceptedOffers []UnacceptedOffer `json:"unaccepted_offers,omitzero"`
 	// Grants are what the caller's organisation may do here. They are sent to peers only, and are part of the digest.
 	Grants []Grant `json:"grants,omitzero"`
 	// Offers are the offers to the caller's organisation. They are sent to peers only.
@@ -78,6 +82,35 @@ func (c *Capabilities) OmitsAgents(tenantID string) bool {
 // ListsAgents reports whether Agents has all agents that a tenant's grant discloses.
 func (c *Capabilities) ListsAgents(tenantID string) bool {
 	return c.Agents != nil && !c.OmitsAgents(tenantID)
+}
+
+// TenantAgent is an agent as one tenant of the buyer may run it.
+type TenantAgent struct {
+	TenantID string `json:"tenant_id"`
+	AgentID  string `json:"agent_id"`
+}
+
+// UnacceptedOffer is an offer that its buyer uses, but has to accept again. Code is that of the buyer's verdict.
+type UnacceptedOffer struct {
+	TenantAgent
+	Code string `json:"code"`
+}
+
+// MissingAgent is an agent whose runs a seller would all refuse. Defined says that it exists, but is turned off
+// or can't be executed under its offer.
+type MissingAgent struct {
+	TenantAgent
+	Defined bool `json:"defined,omitempty"`
+}
+
+// Missing returns what the node has said about an agent of which it refuses a tenant's runs, or nil. c may be nil.
+func (c *Capabilities) Missing(tenantID, agentID string) *MissingAgent {
+	for i := 0; c != nil && i < len(c.MissingAgents); i++ {
+		if m := &c.MissingAgents[i]; m.TenantID == tenantID && m.AgentID == agentID {
+			return m
+		}
+	}
+	return nil
 }
 
 // AnyAgent stands in RoutedAgents for agents that aren't named.
@@ -148,6 +181,8 @@ type Peer struct {
 	Idle bool `json:"idle,omitempty"`
 	// Unpolled says that this node's first poll of the peer hasn't ended, so Reachable means nothing yet.
 	Unpolled bool `json:"-"`
+	// Rejects says that the peer isn't reachable because it refuses this node's certificate.
+	Rejects bool `json:"-"`
 	// Reason explains in one sentence why the peer isn't reachable or usable; "" if there is nothing to explain.
 	Reason string `json:"reason,omitempty"`
 	// Card is set for an organisation that is only introduced.

@@ -426,7 +426,7 @@ func withRefusals(f *run.Forwarding, e *fault.Error) *fault.Error {
 
 	var list []run.Refusal
 	for i := range f.Targets {
-		if r, ok := f.Refusals[i]; ok {
+		if r, ok := f.RefusalOf(i); ok {
 			list = append(list, r)
 		}
 	}

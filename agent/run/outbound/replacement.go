@@ -460,6 +460,7 @@ func remainingTargets(f *run.Forwarding, plan *replacementPlan, left run.PassedT
 	next.Skipped = skippedByReplacement(f, plan, left)
 	next.Given, next.Hops, next.Subcontracts = f.Given, f.Hops, f.Subcontracts
 	next.ParentValues = f.ParentValues
+	next.Restrictions = f.Restrictions
 	next.KeepsDeadline = f.KeepsDeadline || f.AdoptedMS > 0
 	next.Failover = &run.Failover{
 		OnFailure: f.Failover.OnFailure, KeepsLost: f.Failover.KeepsLost,

@@ -55,12 +55,11 @@ func NewScreener(o ScreenerOptions) *Screener {
 func (s *Screener) PlanForwarding(c *run.Constraints, asked *run.Placing, placed *run.Placed) *run.Forwarding {
 	f := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact, Skipped: placed.Passed}
 	prepareReceipts(f, s.clusterID)
+	f.Restrictions = &run.Restrictions{
+		Selector: asked.Selector, Features: asked.Features, StepsAt: asked.StepsAt, NoResale: asked.NoResale,
+	}
 	if placed.Replace || placed.ReplaceFailed {
-		f.Failover = &run.Failover{
-			OnFailure:    placed.ReplaceFailed,
-			KeepsLost:    !placed.Replace,
-			Restrictions: &run.Restrictions{Selector: asked.Selector, Features: asked.Features, StepsAt: asked.StepsAt},
-		}
+		f.Failover = &run.Failover{OnFailure: placed.ReplaceFailed, KeepsLost: !placed.Replace, Restrictions: f.Restrictions}
 	}
 	forwardHops(f, c, asked, placed)
 	agreeToWait(f, c.MultiHopWaiting)

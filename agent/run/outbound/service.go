@@ -26,6 +26,7 @@ type Commands struct {
 
 	offer    storage.Call[offerArgs, struct{}]
 	withdraw storage.Call[withdrawArgs, struct{}]
+	retarget storage.Call[retargetArgs, struct{}]
 	relay    storage.Call[Relay, uint64]
 	giveUp   storage.Call[giveUpArgs, struct{}]
 	ackEnd   storage.Call[ackArgs, struct{}]
@@ -41,6 +42,7 @@ func Define(reg *storage.Registry, runs *service.Commands) *Commands {
 	c := &Commands{runs: runs}
 	c.offer = storage.Define(reg, "run.offer", c.evalOffer)
 	c.withdraw = storage.Define(reg, "run.withdraw", c.evalWithdraw)
+	c.retarget = storage.Define(reg, "run.retarget", evalRetarget)
 	c.relay = storage.Define(reg, "run.relay", evalRelay)
 	c.giveUp = storage.Define(reg, "run.give_up", evalGiveUp)
 	c.abandon = storage.Define(reg, "run.abandon", evalAbandon)
@@ -58,7 +60,7 @@ type Options struct {
 	// Screener also provides the store, the files and the cluster's id.
 	Screener     *Screener
 	Organization string
-	// Placer places the replacements of runs.
+	// Placer places held runs again, and the replacements of runs.
 	Placer run.Placer
 	// CheckValue, if set, checks the answers of other organisations against the schemas of their runs.
 	CheckValue func(schema, value json.RawMessage) error
@@ -92,6 +94,8 @@ type Forward struct {
 	// another organisation, Last and LastID then identify the event that ended it at its origin.
 	Ended       bool
 	CompletedAt time.Time
+	// FollowsVerdicts says that the run is held, and that ReviewTargets applies to it.
+	FollowsVerdicts bool
 	// Canceled says that a cancel was requested.
 	Canceled bool
 	// TenantDeleted says that the run has ended, and that its tenant is being deleted here.
@@ -161,6 +165,9 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 			return err
 		}
 		f.Forwarding = *fwd
+		if err := f.checkFollowsVerdicts(r); err != nil {
+			return err
+		}
 		if f.Assignment, err = service.ReadAssignment(r, st); err != nil {
 			return err
 		}

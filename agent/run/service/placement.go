@@ -55,7 +55,7 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 	}
 	asked := meta.Constrain(run.Placing{
 		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Features: a.features(req),
-		NoResale: meta.NoResale, StepsAt: stepsAt, RunID: a.RunID,
+		NoResale: meta.NoResale, NoSubcontracts: meta.NoSubcontracts, StepsAt: stepsAt, RunID: a.RunID,
 	})
 	if err := s.addEarlierRuns(ctx, &asked, a, meta); err != nil {
 		return err

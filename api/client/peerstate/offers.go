@@ -22,12 +22,22 @@ const (
 // Suspended is the health of the offers of a suspended peering.
 const Suspended Health = "suspended"
 
+// Rejected is the health of the offers of a peer that responds, but refuses this cluster.
+const Rejected Health = "rejected"
+
+func rejects(verdict *client.TargetVerdict) bool {
+	return verdict != nil && Health(verdict.Code) == Rejected
+}
+
 // EntryHealth returns the health of an entry of the catalog.
 func EntryHealth(e *client.CatalogEntry) Health { return healthOf(!e.Stale, e.Verdict, e.Unavailable) }
 
 // ReportedHealth returns the health of an offer in a node's last report. verdict is the verdict of
 // the route that uses the offer, or nil.
 func ReportedHealth(node *client.KnownPeer, o *client.OfferSummary, verdict *client.TargetVerdict) Health {
+	if rejects(node.Verdict) {
+		return Rejected
+	}
 	return healthOf(node.Reachable, verdict, o.Unavailable)
 }
 
@@ -35,6 +45,8 @@ func healthOf(reachable bool, verdict *client.TargetVerdict, unavailable *bool) 
 	switch {
 	case verdict != nil && Health(verdict.Code) == Suspended:
 		return Suspended
+	case rejects(verdict):
+		return Rejected
 	case !reachable:
 		return Unreachable
 	case verdict.Blocks():
@@ -59,6 +71,8 @@ func (h Health) Explain(seller string) string {
 		return seller + " can't serve this offer at present, so runs will probably fail"
 	case Unreachable:
 		return seller + " doesn't respond"
+	case Rejected:
+		return seller + " refuses this cluster, and may have suspended the peering"
 	case Suspended:
 		return "the peering with " + seller + " is suspended"
 	}

@@ -24,6 +24,8 @@ func Of(node *client.KnownPeer) string {
 	switch {
 	case node.State != "admitted":
 		return node.State
+	case rejects(node.Verdict):
+		return string(Rejected)
 	case !node.Reachable:
 		return "unreachable"
 	case node.Verdict.Blocks():
@@ -105,12 +107,14 @@ func OmittedAgents(node *client.KnownPeer) string {
 }
 
 // UnlistedAgents returns the agents that a node's grants and offers name, although the node's list
-// of agents lacks them. A grant discloses that list only with certain scopes.
+// of agents lacks them. A grant discloses that list only with certain scopes. Missing agents are left out.
 func UnlistedAgents(c *client.Capabilities) (agentIDs []string) {
 	for _, g := range c.Grants {
 		discloses := slices.Contains(g.Scopes, "runs:forward") || slices.Contains(g.Scopes, "agents:read")
 		if AllowsRuns(g) && !discloses {
-			agentIDs = append(agentIDs, g.Agents...)
+			agentIDs = append(agentIDs, slices.DeleteFunc(slices.Clone(g.Agents), func(agentID string) bool {
+				return slices.Contains(c.MissingAgents, client.MissingAgent{TenantID: g.TenantID, AgentID: agentID})
+			})...)
 		}
 	}
 	for _, offer := range c.Offers {
@@ -119,6 +123,28 @@ func UnlistedAgents(c *client.Capabilities) (agentIDs []string) {
 
 	for _, agent := range c.Agents {
 		agentIDs = slices.DeleteFunc(agentIDs, func(agentID string) bool { return agentID == agent.ID })
+	}
+	return slices.Compact(slices.Sorted(slices.Values(agentIDs)))
+}
+
+// Buys returns the agents that a peer may run here, by its offers and by the grants of its peerings.
+func Buys(offers []client.Offer, peerings ...*client.Peering) (agentIDs []string) {
+	for _, o := range offers {
+		if o.Granted {
+			agentIDs = append(agentIDs, o.AgentID)
+		}
+	}
+
+	for _, p := range peerings {
+		for _, g := range p.Exports {
+			switch {
+			case !AllowsRuns(g):
+			case g.Agents == nil:
+				agentIDs = append(agentIDs, "all agents of "+g.LocalTenantID)
+			default:
+				agentIDs = append(agentIDs, g.Agents...)
+			}
+		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(agentIDs)))
 }

@@ -160,6 +160,11 @@ func (h Handler) offerPeer(read storage.Read, offer *registry.Capabilities) erro
 		return err
 	}
 
+	if err := h.discloseMissing(offer); err != nil {
+		return err
+	}
+	offer.UnacceptedOffers = h.services.OfferHealth.UnacceptedOffers(h.Context(), &h.Peer.Peering)
+
 	if h.services.Members != nil {
 		// Sorting makes the list the same at every node.
 		offer.Members = slices.Compact(slices.Sorted(slices.Values(h.services.Members())))

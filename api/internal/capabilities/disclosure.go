@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
@@ -184,6 +185,39 @@ func (h Handler) grantedAgents(
 		}
 	}
 	return found, tooMany, nil
+}
+
+// discloseMissing adds the agents to caps that a grant names, but whose runs would all be refused. The grant
+// has disclosed their names already, so this needs no scope.
+func (h Handler) discloseMissing(caps *registry.Capabilities) error {
+	for _, g := range caps.Grants {
+		if len(g.Agents) == 0 {
+			continue
+		}
+
+		tenant, err := h.services.Tenants.Tenant(h.Context(), g.LocalTenantID)
+		if err != nil && !unlistable(err) {
+			return err
+		}
+		active := err == nil && tenant.Status == tenancy.Active
+
+		for _, agentID := range g.Agents {
+			own, _, err := h.services.Catalog.GetAgent(h.Context(), storage.Read{Consistency: storage.Stale}, g.LocalTenantID, agentID)
+			if err != nil && !unlistable(err) {
+				return err
+			}
+
+			mayPassOn := !slices.ContainsFunc(caps.Offers, func(o registry.OfferSummary) bool {
+				return o.TenantID == g.TenantID && o.AgentID == agentID && !o.At(time.Now()).Terms.Subcontracts
+			})
+			missing := !active || h.services.Routes.RefusesAll(h.Context(), g.LocalTenantID, agentID, own, mayPassOn)
+			if missing && len(caps.MissingAgents) < registry.MaxOffers {
+				granted := registry.TenantAgent{TenantID: g.TenantID, AgentID: agentID}
+				caps.MissingAgents = append(caps.MissingAgents, registry.MissingAgent{TenantAgent: granted, Defined: own != nil})
+			}
+		}
+	}
+	return nil
 }
 
 // unlistable reports whether an error is about one missing or damaged record, which a list would skip.

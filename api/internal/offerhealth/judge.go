@@ -223,8 +223,12 @@ func (h *check) cannotServe(ctx context.Context, t *sellingTenant, s Sale) (bool
 	}
 
 	// An agent that a route passes on needs no model, ruleset or tool.
-	if passedOn, err := h.passesOn(ctx, t, a.ID); passedOn || err != nil {
-		return false, err
+	if s.Offer.At(time.Now()).Terms.Subcontracts {
+		if passedOn, err := h.passesOn(ctx, t, a.ID); passedOn || err != nil {
+			return false, err
+		}
+	} else if h.o.Placement.NeedsSupplier(ctx, a) {
+		return true, nil
 	}
 
 	if a.OnlyTool == "" {
@@ -343,4 +347,9 @@ func (j *Judge) MarkStored(ctx context.Context, depth Depth, sales []Sale) (gran
 	})
 	j.Mark(ctx, depth, granted)
 	return granted
+}
+
+// UnacceptedOffers returns the offers of a peer that this cluster's routes have to accept again.
+func (j *Judge) UnacceptedOffers(ctx context.Context, p *registry.Peering) []registry.UnacceptedOffer {
+	return j.o.Placement.UnacceptedOffers(ctx, p)
 }

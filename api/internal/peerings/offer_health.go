@@ -46,6 +46,8 @@ func (h Handler) judgeOwn(offers []soldOffer) {
 		o.Verdict = refusals[&summaries[i]]
 		if o.Verdict == nil && o.Granted && id.IsLocalPeering(o.PeeringID) {
 			o.Verdict = h.services.Offered.BuyerRefusal(h.Context(), &o.Listed)
+		} else if o.Verdict == nil && o.Granted {
+			o.Verdict = h.services.Placement.BuyerVerdict(&o.Offer)
 		}
 	}
 }

@@ -142,6 +142,10 @@ func (h Handler) shownPeer(p registry.Peer, own func() (*registry.Capabilities, 
 	caps.ExhaustedBudgets = slices.DeleteFunc(slices.Clone(caps.ExhaustedBudgets), func(b registry.ExhaustedBudget) bool {
 		return b.TenantID != h.Auth.TenantID
 	})
+	caps.MissingAgents = slices.DeleteFunc(slices.Clone(caps.MissingAgents), func(a registry.MissingAgent) bool {
+		return a.TenantID != h.Auth.TenantID
+	})
+	caps.UnacceptedOffers = nil
 	caps.AgentsOmittedFor = nil
 	if p.Capabilities.OmitsAgents(h.Auth.TenantID) {
 		caps.AgentsOmittedFor = []string{h.Auth.TenantID}
