@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -48,6 +49,10 @@ func (q *request) followRun() error {
 		t: timeline{keep: window, began: head.CreatedAt, at: head.Elsewhere, started: head.StartedAt != nil}, file: "run.html",
 	}
 	l.t.nameOf = q.liveNames(ctx, runID)
+	l.t.passed = func() []client.PassedTarget {
+		now, _ := q.runHead(ctx, runID) // or the page keeps what it has
+		return cmp.Or(now, head).passedPeers()
+	}
 	if q.query("view") == "chat" {
 		l.file, l.t.chat = "agent.html", runID
 	}

@@ -24,6 +24,7 @@ type peerView struct {
 	Limits []pair
 	// Targets are those of the tenant's routes that lead to the node's organisation.
 	Targets *targets.Table
+	Remedy  targets.Remedy
 }
 
 // CheckedPeering returns the ID of the peering that the button Check tests, or "".
@@ -54,6 +55,8 @@ func (q *request) showPeer() error {
 	if p.PeeringID != "" {
 		v.Targets = targets.Read(q.ui(), "").AtPeer(p.Organization)
 	}
+	v.Remedy = v.Targets.PeerRemedy(q.ui(), p)
+
 	agreed := p.Agreement
 	if agreed == nil {
 		agreed = new(client.Agreement)

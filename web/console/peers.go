@@ -50,7 +50,10 @@ type peerLine struct {
 // Bad reports whether the node has a problem. A missing grant is no problem: a peer may only send us runs.
 func (l peerLine) Bad() bool { return peerstate.Faulty(l.KnownPeer) }
 
-func (l peerLine) responds() bool { return l.State == "admitted" && l.Reachable }
+func (l peerLine) responds() bool {
+	answers := l.Reachable || l.Status == string(peerstate.Rejected)
+	return l.State == "admitted" && answers
+}
 
 // organization is one organisation, with its nodes and the tenant's runs that crossed the border to or from it.
 type organization struct {
@@ -62,6 +65,8 @@ type organization struct {
 	Usable int // nodes without a problem
 	// Fault is set if none of the nodes takes runs, or if the runs of one of the tenant's routes are refused or fail there.
 	Fault string
+	// BlockedRoutes are the tenant's routes that can't send runs there.
+	BlockedRoutes []string
 }
 
 func (q *request) listPeers() error {
@@ -105,6 +110,7 @@ func (q *request) markFaults(orgs []*organization) {
 	results := targets.Read(q.ui(), "")
 	for _, o := range orgs {
 		o.Fault = results.PeerFault(o.Name)
+		o.BlockedRoutes = results.BlockedRoutes(o.Name)
 		for i := range o.Nodes {
 			if !o.Nodes[i].Bad() { // otherwise its status says so
 				o.Nodes[i].Fault = o.Fault

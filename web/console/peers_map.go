@@ -178,7 +178,7 @@ func (s mapSize) box(o *organization, x, y, w int) mapBox {
 		b.Subtitle = fit(o.summary(), float64(w-2*boxPad)/s.charNode)
 	}
 	if o.Fault != "" {
-		b.Subtitle = o.faultText()
+		b.Subtitle = fit(o.faultText(), float64(w-2*boxPad)/s.charNode)
 	}
 
 	columns := (w - 2*boxPad) / markStep
@@ -259,9 +259,15 @@ func (o *organization) flow() string {
 
 // faultText describes the organisation's Fault.
 func (o *organization) faultText() string {
+	if o.Usable > 0 && len(o.BlockedRoutes) == 1 {
+		return "✕ " + o.BlockedRoutes[0] + " is blocked"
+	}
+
 	switch o.Fault {
 	case "unreachable":
 		return "✕ doesn’t respond"
+	case "rejected":
+		return "✕ refuses this cluster"
 	case "unavailable":
 		return "✕ offer unavailable"
 	case "avoided":

@@ -91,7 +91,7 @@ func TestPeers_Peer(t *testing.T) {
 			"verdict":{"code":"incompatible","message":"It is too old."},"agreement":{"usable":false,"missing":[{"name":"runs_forward","reason":"It is too old."}]}`) + `}`,
 		"GET /v1/federation/peers": peers(),
 	}))
-	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume globex") ||
+	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "resume the peering") ||
 		!strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
 		t.Errorf("the peer is\n%s", page)
 	}

@@ -45,6 +45,8 @@ type runHead struct {
 	Token     string
 	// Once is the idempotency key of the button that runs it again, so that two clicks create one run.
 	Once string
+
+	organization string // this cluster's
 }
 
 // Spent returns what the run and those below it have cost.
@@ -53,6 +55,12 @@ func (h runHead) Spent() *client.Spent {
 		return h.TotalUsage
 	}
 	return &h.Usage
+}
+
+// Unaccepted reports whether the run is for a peer, but none has accepted it or charged for it.
+func (h runHead) Unaccepted() bool {
+	awaitsPeer := h.Placement.Phase == "held" || h.Placement.Phase == "offered"
+	return awaitsPeer && h.Spent().CostUSD == 0
 }
 
 // Revisions returns those of its agent by which the run has worked in this cluster.
@@ -99,7 +107,7 @@ func (q *request) showRun() error {
 	if err != nil {
 		return err
 	}
-	t := timeline{keep: window, began: head.CreatedAt, nameOf: head.NameOf}
+	t := timeline{keep: window, began: head.CreatedAt, nameOf: head.NameOf, passed: head.passedPeers}
 	if err := q.readJournal(ctx, &t, head.Run, before); err != nil {
 		return err
 	}
@@ -137,6 +145,7 @@ func (q *request) runHead(ctx context.Context, runID string) (*runHead, error) {
 	}
 	l := q.runLine(r)
 	h := &runHead{Run: r, rights: q.rights(), State: l.State, Took: l.Took, Elsewhere: l.Elsewhere, Token: q.token(), Once: q.once("once")}
+	h.organization = q.c.o.Organization
 	if r.Waiting != nil && r.Waiting.For != "call" {
 		h.Waits = append(h.Waits, waitsFor(r.Waiting))
 	}

@@ -30,6 +30,10 @@ type timeline struct {
 	chat string
 	// nameOf returns the name of a principal in an event, or "". It may be nil.
 	nameOf func(principalID string) string
+	// passed returns the peers that the run has left. It may be nil.
+	passed func() []client.PassedTarget
+	// offers are the hops that the run may yet turn out not to have made, the latest last.
+	offers []offeredHop
 }
 
 // item is one line of a timeline.
@@ -74,6 +78,7 @@ type journalPayload struct {
 	StackID        string `json:"stack_id"`
 	Organization   string `json:"organization"`
 	RouteID        string `json:"route_id"`
+	Hop            int    `json:"hop"`
 	Attempt        int    `json:"attempt"`
 	AgentRevision  int64  `json:"agent_revision"`
 	HistoryDropped int64  `json:"history_dropped"`
@@ -147,7 +152,7 @@ func (t *timeline) add(f *client.Frame) []*item {
 	if json.Unmarshal(e.Payload, &p) != nil { // a later version may have changed what only it knows
 		return t.append(t.newItem(e, "run", plainType(e.Type)))
 	}
-	ended := t.end(e, &p)
+	ended := append(t.end(e, &p), t.withdrawOffers(e, &p)...)
 	changed := t.fold(e, &p)
 	for _, i := range changed {
 		i.Last, i.Until = e.Sequence, e.Time.Sub(t.began)
@@ -356,6 +361,9 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 			break
 		}
 
+		if p.RouteID != "" && p.Hop == 0 { // the run's origin has sent it
+			i.At = ""
+		}
 		i.Title = "Forwarded to " + p.Organization
 		i.Notes = append(i.Notes, p.StackID)
 		if p.Moved {
@@ -368,6 +376,8 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 			i.Notes = append(i.Notes, describeRedaction(*p.RedactedBy))
 		}
 		t.at = p.Organization
+		t.offers = append(t.offers, offeredHop{item: i, organization: p.Organization, routeID: p.RouteID, hop: p.Hop})
+		t.withdrawPassed()
 	case "run extended":
 		i.Title = "Time limit extended to " + (time.Duration(p.TimeoutMS) * time.Millisecond).String()
 	case "run cancel_requested":
@@ -429,6 +439,9 @@ func (t *timeline) oldestOpen() uint64 {
 	from := t.last
 	for _, i := range t.open {
 		from = min(from, i.First-1)
+	}
+	for _, o := range t.offers {
+		from = min(from, o.item.First-1)
 	}
 	return from
 }

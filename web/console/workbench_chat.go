@@ -113,7 +113,7 @@ func (q *request) readTurns(c *chatView) error {
 		if err != nil {
 			return err
 		}
-		t := timeline{keep: window, began: head.CreatedAt, chat: r.ID, nameOf: head.NameOf}
+		t := timeline{keep: window, began: head.CreatedAt, chat: r.ID, nameOf: head.NameOf, passed: head.passedPeers}
 		if err := q.readJournal(ctx, &t, head.Run, 0); err != nil {
 			return err
 		}

@@ -54,6 +54,7 @@ negotiation.`,
 			}
 
 			r.loadRuns(cmd.Context())
+			r.loadPurchases(cmd.Context())
 			return r.print()
 		}),
 	}
@@ -76,6 +77,29 @@ type peerReport struct {
 	runs   []routedRuns
 	// tenantID is the tenant whose routes are in runs.
 	tenantID string
+	// buys is set for a peer that only runs agents here, and lists those.
+	buys []string
+}
+
+// loadPurchases finds what a peer buys that grants nothing, as far as the key may see that.
+func (r *peerReport) loadPurchases(ctx context.Context) {
+	if peerstate.Of(r.peer) != peerstate.NoGrant || len(r.runs) > 0 {
+		return
+	}
+
+	var offers []client.Offer
+	for o, err := range r.conn.OffersTo(r.peer.Organization).All(ctx) {
+		if err != nil {
+			break
+		}
+		offers = append(offers, o)
+	}
+
+	peering, err := r.conn.GetPeering(ctx, r.peer.PeeringID)
+	if err != nil {
+		peering = new(client.Peering)
+	}
+	r.buys = peerstate.Buys(offers, peering)
 }
 
 // loadNodes finds the other nodes of the peer's cluster.

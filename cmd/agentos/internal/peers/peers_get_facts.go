@@ -62,6 +62,10 @@ func (r *peerReport) nodeTopics() []topic {
 // verdictFacts says who the peer is, and whether runs can go there.
 func (r *peerReport) verdictFacts() []fact {
 	p := r.peer
+	if len(r.buys) > 0 {
+		return []fact{{"organisation", p.Organization}, {"reachable", "yes"}, {"buys", r.names(r.buys, maxNames)}}
+	}
+
 	list := []fact{{"organisation", p.Organization}, {"usable", usable(p)}}
 	if p.Verdict.Blocks() && !r.comparing {
 		list = append(list, reasonFacts(p.Verdict)...)

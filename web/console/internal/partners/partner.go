@@ -42,6 +42,8 @@ type partnerView struct {
 	Unsearched bool
 	// Targets are those of the tenant's routes that lead to the partner.
 	Targets *targets.Table
+	// Remedy is for the verdict on the partner.
+	Remedy targets.Remedy
 	// Warnings are those of the peerings.
 	Warnings []string
 	// Problems say which parts could not be read.
@@ -102,6 +104,25 @@ func (v *partnerView) CheckedPeering() string {
 		}
 	}
 	return ""
+}
+
+// Unused reports whether a partner responds, but neither grants runs nor is the target of a route.
+func (v *partnerView) Unused() bool {
+	isTarget := v.Targets != nil && len(v.Targets.Rows) > 0
+	return !isTarget && peerstate.Of(v.Partner.Best()) == peerstate.NoGrant
+}
+
+// Buys returns the agents that an unused partner may run here.
+func (v *partnerView) Buys() []string {
+	if !v.Unused() {
+		return nil
+	}
+
+	var offers []client.Offer
+	for _, o := range v.Sold {
+		offers = append(offers, o.Offer)
+	}
+	return peerstate.Buys(offers, v.Peerings...)
 }
 
 // ok notes an error, so that the other parts are still shown.
@@ -172,6 +193,7 @@ func showPartner(q *ui.Request) error {
 	}
 	v.readBought(q)
 	v.Targets = targets.Read(q, "").AtPeer(name)
+	v.Remedy = v.Targets.PeerRemedy(q, partner.Best())
 	return v.show(q, peerings)
 }
 

@@ -60,6 +60,8 @@ type Partner struct {
 	Away  []client.AwayPeer
 	// Fault is set by MarkFaults if the tenant's runs fail there.
 	Fault string
+	// BlockedRoutes is set by MarkFaults too, and lists the tenant's routes that can't send runs there.
+	BlockedRoutes []string
 }
 
 // Best returns the node that speaks for the partner, or nil: one that takes runs, or else one that responds.
@@ -134,13 +136,18 @@ func ReadDirectory(q *ui.Request, pages int) (d Directory, err error) {
 	}
 	var healthy []*Partner
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		if p := byName[name]; p.Health() == "reachable" {
+		p := byName[name]
+		if p.ReachableNodes() > 0 {
+			d.Reachable++
+		}
+
+		if p.Health() == "reachable" {
 			healthy = append(healthy, p)
 		} else {
 			d.Partners = append(d.Partners, p)
 		}
 	}
-	d.Partners, d.Reachable = append(d.Partners, healthy...), len(healthy)
+	d.Partners = append(d.Partners, healthy...)
 	return d, nil
 }
 
@@ -156,6 +163,7 @@ func (d *Directory) MarkFaults(q *ui.Request) {
 	for _, p := range d.Partners {
 		if p.Health() == "reachable" { // otherwise its health says so
 			p.Fault = results.PeerFault(p.Name)
+			p.BlockedRoutes = results.BlockedRoutes(p.Name)
 		}
 
 		if p.impaired() {

@@ -23,9 +23,7 @@ func Group() ui.Group { return ui.Group{Templates: templates} }
 
 // Table lists targets, those with a fault first, by their failed runs. A nil Table is empty.
 type Table struct {
-	// ReadsCatalog says that the reader can open the pages of the catalog.
-	ReadsCatalog bool
-	Rows         []Row
+	Rows []Row
 	// More is the number of rows that were left out.
 	More int
 	// ShowsRoutes and ShowsTargets say what tells the rows apart.
@@ -43,6 +41,7 @@ type Row struct {
 	RouteID, AgentID string
 	// RouteRuns is the number of runs at all of the route's targets.
 	RouteRuns int
+	Remedy    Remedy
 }
 
 // Badges returns the target's states in words.
@@ -81,7 +80,6 @@ func Read(q *ui.Request, routeID string) *Table {
 	}
 
 	t := &Table{ShowsRoutes: routeID == "", ShowsTargets: true, Admin: q.MayView("tenants:admin")}
-	t.ReadsCatalog = q.May("agents:read")
 	var healthy []Row
 
 	for _, route := range stats {
@@ -90,6 +88,8 @@ func Read(q *ui.Request, routeID string) *Table {
 			if route.RouteID != nil {
 				row.RouteID = *route.RouteID
 			}
+
+			row.Remedy = remedyOf(q, &row)
 
 			if target.Healthy() {
 				healthy = append(healthy, row)
@@ -139,9 +139,18 @@ func (t *Table) AtPeer(organization string) *Table {
 	return part
 }
 
-// Blocked reports whether any target can't take runs.
-func (t *Table) Blocked() bool {
-	return t != nil && slices.ContainsFunc(t.Rows, func(r Row) bool { return r.Verdict.Blocks() })
+// BlockedRoutes returns the ids of the routes that can't send runs to an organisation.
+func (t *Table) BlockedRoutes(organization string) (routeIDs []string) {
+	if t == nil {
+		return nil
+	}
+
+	for _, r := range t.Rows {
+		if r.Organization == organization && r.RouteID != "" && r.Verdict.Blocks() {
+			routeIDs = append(routeIDs, r.RouteID)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(routeIDs)))
 }
 
 // RouteFaults returns the states of a route's targets that aren't healthy, such as "globex: failing".
