@@ -73,16 +73,17 @@ const callHidden = "/call tool.hidden {}\n/say private-input"
 
 func (s *shop) try(t *testing.T, c brokenSale) {
 	check := printed(t, s.acme.Nodes[0], s.acme.AdminKey(t), "peers check globex")
-	var created harness.Answer
-	if !harness.Poll(bound, time.Millisecond, func() bool { // a buyer that has just polled sends no run for a deleted agent
+	var ended harness.Answer
+	if !harness.Poll(bound, time.Millisecond, func() bool { // a buyer that has just polled sends no run that would be refused
 		s.sell(t, c.agent)
+		eventuallySays(t, `"code":"ok"`, func() string { return string(s.buyer.Want(t, 200, "GET", "/v1/route-stats", nil).Body) })
 		c.fault(t)
-		created = s.buyer.Do(t, "POST", "/v1/agents/agt_s/runs", harness.Body(callHidden, nil))
-		return !strings.Contains(string(created.Body), "was withdrawn")
-	}) || created.Status != 201 {
-		t.Fatalf("got %s, want a run", created.Body)
+		ended = await(t, s.buyer.Client, s.buyer.Ask(t, "agt_s", callHidden), final)
+		return !strings.Contains(string(ended.Body), `"sent":false`)
+	}) {
+		t.Fatalf("got %s, want a run that was sent", ended.Body)
 	}
-	runID := await(t, s.buyer.Client, created.Str("run.run_id"), final).Str("run.run_id")
+	runID := ended.Str("run.run_id")
 	told := printed(t, s.acme.Nodes[0], s.buyer.Key, "runs get "+runID)() + check()
 	if mentions(t, told, c.buyer, "FAILED", c.check); strings.Contains(told, "hidden") || strings.Contains(told, "credit") {
 		t.Errorf("got %s\nwant none of the seller's internals", told)
@@ -193,13 +194,16 @@ func (s *shop) checkMetrics(t *testing.T) {
 
 // checkBurst finds each of many equal refusals, which the audit log merges for other requests.
 func (s *shop) checkBurst(t *testing.T) {
-	s.add(t, true, "agt_s", "--per-run=0.05")
+	const putAgent = `{"agent":{"model_ref":"builtin/echo-1","input_schema":%s}}` // no verdict predicts that refusal
+	s.seller.Want(t, 200, "PUT", "/v1/agents/agt_s", harness.JSON(putAgent, `{"type":"object","required":["order"]}`))
+	defer s.seller.Want(t, 200, "PUT", "/v1/agents/agt_s", harness.JSON(putAgent, "null"))
+
 	var runs []string
 	for range 30 {
 		runs = append(runs, s.buyer.Ask(t, "agt_s", callHidden))
 	}
 	for i := 0; i < len(runs) && !t.Failed(); i++ {
-		eventuallySays(t, "price_changed", func() string { return string(s.seller.Want(t, 404, "GET", "/v1/runs/"+runs[i], nil).Body) })
+		eventuallySays(t, "schema", func() string { return string(s.seller.Want(t, 404, "GET", "/v1/runs/"+runs[i], nil).Body) })
 	}
 	got := printed(t, s.globex.Nodes[0], s.seller.Key, "audit list --action http.post --output json")()
 	if mentions(t, got, runs[0]); strings.Contains(got, "private-input") {

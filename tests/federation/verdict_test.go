@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/tests/harness"
 )
 
 // TestVerdict_Commands checks that the commands and the route's form show why a target can't take runs, and
@@ -28,6 +30,8 @@ func TestVerdict_Commands(t *testing.T) {
 	t.Run("unaccepted fallback", w.addsUnacceptedFallback)
 	t.Run("price rise", w.showsPriceRise)
 	t.Run("drained seller", w.showsDrain)
+	t.Run("a peer that only buys", w.showsBuyer)
+	t.Run("missing agent at the peer", w.grantsMissingAgent)
 	t.Run("missing agent", w.showsMissingAgent)
 	t.Run("former peer", w.removesFormerPeer)
 }
@@ -108,4 +112,26 @@ func (w *verdictWorld) removesFormerPeer(t *testing.T) {
 	got := w.command(t, "routes get "+verdictRoute)
 	mentions(t, got, "globex healthy")
 	lacks(t, got, "initech")
+}
+
+// grantsMissingAgent has a new grant name an agent that the peer lacks.
+func (w *verdictWorld) grantsMissingAgent(t *testing.T) {
+	atGlobex := func(line string) string { return outputAt(t, w.globex.Cluster, w.globex.tenant.Root.Key, line) }
+	atGlobex("grants put acme/" + w.buyer.ID + " --tenant " + w.globex.tenant.ID + " --agents agt_x,agt_gone")
+	w.command(t, "routes put rte_gone --agent agt_gone --to globex")
+
+	w.awaitOutput(t, "routes get rte_gone", "globex agent_missing")
+	mentions(t, w.command(t, "peers get globex"), "usable yes", "agent_missing for the route rte_gone", "agents agt_x tools")
+	mentions(t, w.command(t, "routes explain --agent agt_gone"), "verdict agent_missing")
+	w.buyer.Want(t, 400, "POST", "/v1/agents/agt_gone/runs", harness.Body("hi", nil))
+
+	check := commandOf(t, w.Nodes[0].Binary, w.Cluster, w.buyer.Root.Key, false, "peers", "check", "globex")
+	mentions(t, squeezed(check), "rte_gone", "does not host the agent agt_gone")
+	w.command(t, "routes delete rte_gone")
+}
+
+func (w *verdictWorld) showsBuyer(t *testing.T) {
+	got := squeezed(outputAt(t, w.globex.Cluster, w.globex.tenant.Root.Key, "peers get acme"))
+	mentions(t, got, "reachable yes", "buys agt_x")
+	lacks(t, got, "usable no")
 }

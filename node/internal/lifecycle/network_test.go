@@ -132,6 +132,9 @@ func (p *process) Do(r *http.Request) (*http.Response, error) {
 	if response, err := poisonedResponse(r, body); response != nil || err != nil {
 		return response, err
 	}
+	if tap := p.org.w.plan.onEndpoint; tap != nil {
+		tap(r.URL.Path, body)
+	}
 	p.org.w.observe(func(at moment) { p.org.w.onReceived(received{at, p.org, r.URL, r.Header, body}) })
 	status, _ := strconv.Atoi(r.URL.Query().Get("status"))
 	delay, _ := time.ParseDuration(r.URL.Query().Get("delay"))

@@ -107,6 +107,8 @@ type plan struct {
 
 	// onForward gets the body of each request that forwards a run, before the organisation reads it.
 	onForward func(to *org, body []byte)
+	// onEndpoint gets the body of each request to a tool or a webhook.
+	onEndpoint func(path string, body []byte)
 
 	collector     string // the URL to which nodes send traces
 	tracedContent bool   // traces have prompts and the data of tools

@@ -32,6 +32,8 @@ type obstacle struct {
 	stopsFallback bool
 	// lasts delays the repair until the peering is idle, and polls of a silent peer have backed off.
 	lasts bool
+	// bindsRun says that the obstacle is a part of the run's request, so that the repair helps only new runs.
+	bindsRun bool
 }
 
 // obstacleScope says whose runs an obstacle stops.
@@ -50,6 +52,12 @@ const (
 	checkPeer   = "agentos peers check globex"
 	removeFirst = "agentos routes set rte_globex_" + routedAgentID + " --to initech=0"
 )
+
+// codeOf returns the verdict of a row. Further rows of a verdict have a slash and a name after it.
+func codeOf(row string) string {
+	code, _, _ := strings.Cut(row, "/")
+	return code
+}
 
 func obstacles() map[string]obstacle {
 	return map[string]obstacle{
@@ -83,6 +91,16 @@ func obstacles() map[string]obstacle {
 			repair: func(s *verdictScene) { s.define(s.buyer) },
 			meets:  "agent:" + routedAgentID, remedy: "agentos agents put " + routedAgentID + " --file FILE", scope: ofRoute, unlisted: true,
 		},
+		"agent_missing/at the peer": {
+			cause:  (*verdictScene).grantMissingAgent,
+			repair: func(s *verdictScene) { s.define(s.other) },
+			meets:  "agent:" + routedAgentID, remedy: findSeller, scope: ofRoute, unlisted: true, lasts: true,
+		},
+		"agent_missing/a broker without subcontracts": {
+			cause:  (*verdictScene).buyFromEmptyBroker,
+			repair: func(s *verdictScene) { s.define(s.other) }, // it executes its own agent, although the route stays
+			meets:  "--subcontracts", remedy: findSeller, scope: ofRoute,
+		},
 		"ledger_stopped": {
 			cause:  func(s *verdictScene) { s.holdLedger(true) },
 			repair: func(s *verdictScene) { s.holdLedger(false) },
@@ -96,17 +114,22 @@ func obstacles() map[string]obstacle {
 		"region": {
 			cause:  func(s *verdictScene) { s.bindTo("eu") },
 			repair: func(s *verdictScene) { s.bindTo("") },
-			meets:  "region:eu", scope: ofRoute, unlisted: true,
+			meets:  "region:eu", scope: ofRoute, unlisted: true, bindsRun: true,
 		},
 		"run_options": {
 			cause:  func(s *verdictScene) { s.maxCostUSD = new(routedFeeUSD / 2) },
 			repair: func(s *verdictScene) { s.maxCostUSD = nil },
-			meets:  "run_limit", scope: ofRun, stopsFallback: true,
+			meets:  "run_limit", scope: ofRun, stopsFallback: true, bindsRun: true,
 		},
 		"unreachable": {
 			cause:  func(s *verdictScene) { s.globex.org.uplink.Load().cut() },
 			repair: func(s *verdictScene) { s.globex.org.connect() },
 			meets:  "No peer accepted the run", remedy: checkPeer, lasts: true,
+		},
+		"rejected": {
+			cause:  func(s *verdictScene) { s.succeed(s.globex.org.operator.SuspendPeering(s.w.ctx(), s.peeringID)) },
+			repair: func(s *verdictScene) { s.succeed(s.globex.org.operator.ResumePeering(s.w.ctx(), s.peeringID)) },
+			meets:  "may have suspended", remedy: checkPeer, lasts: true,
 		},
 		"not_ready": {
 			cause:  func(s *verdictScene) { s.globex.org.running()[0].node.SetDrained(true) },
@@ -131,7 +154,7 @@ func obstacles() map[string]obstacle {
 		"offer_withdrawn": {
 			cause:  func(s *verdictScene) { s.setAgentStatus("inactive") },
 			repair: func(s *verdictScene) { s.setAgentStatus("active") },
-			meets:  "the agent is inactive", remedy: findSeller, unlisted: true, lasts: true,
+			meets:  "offer_withdrawn", remedy: findSeller, unlisted: true, lasts: true,
 		},
 		"budget_exhausted": {
 			cause: func(s *verdictScene) {
@@ -146,7 +169,7 @@ func obstacles() map[string]obstacle {
 		"grant_limit": {
 			cause:  func(s *verdictScene) { s.limitGrant(client.GrantQuotas{MaxConcurrentRuns: new(int64(0))}) },
 			repair: func(s *verdictScene) { s.limitGrant(client.GrantQuotas{MaxConcurrentRuns: new(int64(5))}) },
-			meets:  "concurrency limit", remedy: findSeller, scope: ofTenant,
+			meets:  "allows no concurrent runs", remedy: findSeller, scope: ofTenant,
 		},
 	}
 }
@@ -162,8 +185,12 @@ func TestVerdict_EveryReasonHasARow(t *testing.T) {
 	}
 
 	declared := regexp.MustCompile(`Verdict\w+ +VerdictCode = "(\w+)"`).FindAllStringSubmatch(read("agent/run/verdict.go"), -1)
-	if got, want := len(obstacles()), len(declared)-1; got != want {
-		t.Errorf("got %d rows, want %d: one for each code but ok", got, want)
+	codes := make(map[string]bool)
+	for row := range obstacles() {
+		codes[codeOf(row)] = true
+	}
+	if got, want := len(codes), len(declared)-1; got != want {
+		t.Errorf("got rows for %d codes, want %d: all but ok", got, want)
 	}
 
 	for _, found := range declared {
@@ -184,14 +211,14 @@ func TestVerdict_EveryReasonHasARow(t *testing.T) {
 //
 // Requirements: P5.
 func TestVerdict_AllViewsAgree(t *testing.T) {
-	for code, o := range obstacles() {
-		t.Run(code, func(t *testing.T) {
+	for row, o := range obstacles() {
+		t.Run(row, func(t *testing.T) {
 			inVerdictScene(t, func(s *verdictScene) {
 				s.wantViews("at first", "ok", o)
 
 				o.cause(s)
 				<-time.After(verdictWithin)
-				s.wantViews("with the obstacle", code, o)
+				s.wantViews("with the obstacle", codeOf(row), o)
 
 				if !o.stopsFallback {
 					s.wantFallback()
@@ -358,6 +385,47 @@ func (s *verdictScene) withdrawOffer() {
 			s.w.must(s.globex.org.operator.RemoveOffer(s.w.ctx(), offer.ID))
 		}
 	}
+}
+
+// replaceGrant withdraws globex's offer and its grant, and adds another tenant there. That tenant gets the
+// grant if keep is set.
+func (s *verdictScene) replaceGrant(keep bool) {
+	s.other = s.addParty(s.globex.org, "tnt_other")
+	peering, err := s.globex.org.operator.GetPeering(s.w.ctx(), "acme")
+	s.w.must(err)
+	s.withdrawOffer()
+
+	i := slices.IndexFunc(peering.Exports, func(g client.Grant) bool { return g.TenantID == s.buyer.tenantID })
+	peering.Exports[i].LocalTenantID = s.other.tenantID
+	if !keep {
+		peering.Exports = slices.Delete(peering.Exports, i, i+1)
+	}
+	s.succeed(s.globex.org.operator.PutExports(s.w.ctx(), peering.ID, peering.Exports))
+}
+
+// grantMissingAgent leaves the buyer with a grant that names an agent which doesn't exist.
+func (s *verdictScene) grantMissingAgent() {
+	s.replaceGrant(true)
+	s.dropTerms()
+}
+
+// buyFromEmptyBroker lets the buyer accept an offer without subcontracts, whose agent only stands for a supplier's.
+func (s *verdictScene) buyFromEmptyBroker() {
+	s.replaceGrant(false)
+	s.succeed(s.other.PutAgent(s.w.ctx(), routedAgentID, client.Agent{Description: "Resold."}))
+	s.succeed(s.other.PutRoute(s.w.ctx(), "rte_supplier", client.Route{
+		Match: client.RouteMatch{AgentID: routedAgentID}, Targets: []client.RouteTarget{{Organization: "initech"}},
+	}))
+
+	var answer client.Answer
+	s.succeed(s.globex.org.operator.With(client.Call{Answer: &answer}).AddOffer(s.w.ctx(), client.NewOffer{
+		TenantID: s.other.tenantID, AgentID: routedAgentID, Organization: "acme", PartnerTenantID: s.buyer.tenantID,
+		Terms: &client.Terms{PerRunUSD: routedFeeUSD, Repeatable: true},
+	}))
+	if got := strings.Join(answer.Warnings(), "\n"); !strings.Contains(got, "put the offer with --subcontracts") {
+		s.w.t.Errorf("the seller got the warnings %q, want one that names --subcontracts", got)
+	}
+	s.accept()
 }
 
 func (s *verdictScene) preferOwnAgent() {

@@ -28,6 +28,8 @@ type verdictScene struct {
 	*routingMarket
 	globex, neighbour *party
 	peeringID         string
+	// other is a second tenant of globex, if an obstacle needs one.
+	other *party
 	// first is the organisation of the route's first target.
 	first string
 	// policy and maxCostUSD are those of the buyer's runs.
@@ -112,10 +114,14 @@ func (s *verdictScene) runAlone() *client.Run {
 	return result
 }
 
+// received returns globex's counts of the runs that it was sent.
+func (s *verdictScene) received() []string {
+	return regexp.MustCompile(`agentos_received_forwards_total\{.*`).FindAllString(s.metrics(s.globex.org), -1)
+}
+
 // wantFallback checks that runs go to the fallback, and that globex isn't sent any of them.
 func (s *verdictScene) wantFallback() {
-	received := regexp.MustCompile(`agentos_received_forwards_total\{.*`)
-	before := received.FindAllString(s.metrics(s.globex.org), -1)
+	before := s.received()
 
 	for range 25 { // more than lie between two trials
 		if got := s.run(nil); got.Status != "completed" || got.Placement.Organization != "initech" {
@@ -123,7 +129,7 @@ func (s *verdictScene) wantFallback() {
 		}
 	}
 
-	if after := received.FindAllString(s.metrics(s.globex.org), -1); len(before) == 0 || !slices.Equal(after, before) {
+	if after := s.received(); len(before) == 0 || !slices.Equal(after, before) {
 		s.w.t.Errorf("globex has received %q, want still %q", after, before)
 	}
 }
