@@ -357,7 +357,7 @@ components:
           type: string
           description: >-
             `ok`, or one of `not_paired`, `unknown_node`, `suspended`, `incompatible`, `no_grant`, `agent_missing`, `ledger_stopped`,
-            `data_class`, `region`, `run_options`, `unreachable`, `not_ready`, `terms_not_accepted`, `price_changed`, `offer_withdrawn`,
+            `data_class`, `region`, `run_options`, `unreachable`, `rejected`, `not_ready`, `terms_not_accepted`, `price_changed`, `offer_withdrawn`,
             `schema_changed`, `budget_exhausted` and `grant_limit`. More may come.
         message: {type: string, description: One sentence for people.}
         remedy: {type: string, description: "The command that helps, if there is one."}

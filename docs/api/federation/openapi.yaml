@@ -3261,6 +3261,22 @@ components:
       properties:
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
         version: {type: string}
+    MissingAgent:
+      type: object
+      description: The grant for this tenant of the caller names the agent, but its runs would all be refused.
+      required: [tenant_id, agent_id]
+      properties:
+        tenant_id: {type: string}
+        agent_id: {type: string}
+        defined: {type: boolean, description: "The agent exists, but is turned off, or needs a supplier although its offer forbids subcontracts."}
+    UnacceptedOffer:
+      type: object
+      description: A route of this tenant uses the caller's offer of the agent, but has to accept it again.
+      required: [tenant_id, agent_id, code]
+      properties:
+        tenant_id: {type: string}
+        agent_id: {type: string}
+        code: {type: string, description: "The code of the route's verdict, such as `price_changed`."}
     ExhaustedBudget:
       type: object
       description: The grant for this tenant of the caller has no room for another run until its budget is reset.
@@ -3293,6 +3309,8 @@ components:
         routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
+        missing_agents: {type: array, items: {$ref: "#/components/schemas/MissingAgent"}}
+        unaccepted_offers: {type: array, items: {$ref: "#/components/schemas/UnacceptedOffer"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants:
           type: array
@@ -3343,6 +3361,8 @@ components:
         routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
+        missing_agents: {type: array, items: {$ref: "#/components/schemas/MissingAgent"}}
+        unaccepted_offers: {type: array, items: {$ref: "#/components/schemas/UnacceptedOffer"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
         members: {type: array, items: {type: string}}

@@ -9112,6 +9112,13 @@ components:
             labels: {type: object, additionalProperties: {type: string}}
             conversation_id: {type: string}
             replaced_by: {type: string, description: The run that has replaced the failed one.}
+            root_run_id: {type: string, description: "The topmost run above this one, or the run itself."}
+            needs:
+              type: array
+              items: {type: string}
+              description: >-
+                What the calls of a waiting run need: `answer`, `approval`, `result`, `run` or `timer`, and `peer` for what another
+                organisation resolves. More may come.
         attempts:
           type: array
           description: The latest 20, the newest last.
