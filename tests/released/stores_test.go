@@ -31,7 +31,7 @@ import (
 // version has a fixture, and so has the newest.
 var storeCommits = map[int]string{
 	1: harness.FirstRelease, 5: harness.SecondRelease, 9: "37a82de0", 14: "1a0dfc2b", 18: "3dcad1ab",
-	19: "988f1a30", 20: "f7e66514", 21: "c7815dd6", 22: "88e2edfe",
+	19: "988f1a30", 20: "f7e66514", 21: "c7815dd6", 22: "88e2edfe", 23: "7bd43a3e",
 }
 
 func fixtureVersions() []int { return slices.Sorted(maps.Keys(storeCommits)) }
@@ -58,6 +58,8 @@ type manifest struct {
 	Triggered string `json:"triggered,omitempty"`
 	// Acted is a run that has called a tool which isn't repeatable, from store version 22 on.
 	Acted string `json:"acted,omitempty"`
+	// PersonKey is that of a person with their own memory, from store version 23 on.
+	PersonKey string `json:"person_key,omitempty"`
 	// Interrupted is the run that was running when the node was killed.
 	Interrupted string `json:"interrupted"`
 	// Waiting are two runs that wait for an approval, from store version 3 on.
@@ -166,6 +168,9 @@ func openFixture(t *testing.T, version int, server *receiver) {
 		checkUsersMemory(t, tenant)
 		checkKeptPeriod(t, tenant)
 		checkActedRun(t, tenant, m.Acted)
+	}
+	if version >= 23 {
+		checkPersonsMemory(t, tenant, n.Client(m.PersonKey))
 	}
 }
 

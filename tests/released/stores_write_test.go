@@ -50,7 +50,7 @@ func writeFixture(t *testing.T, versionText string) {
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
 		w.version10, w.version11, w.version12, w.version13, w.version14, w.version15, w.version16, w.version17,
-		w.version18, w.version19, w.version20, w.version21, w.version22,
+		w.version18, w.version19, w.version20, w.version21, w.version22, w.version23,
 	}
 	for _, fill := range fills[:version] {
 		fill()
