@@ -33,7 +33,7 @@ type Forwarding struct {
 	// Redact is the id of the ruleset for the targets that name none. Redaction is how the last offer was redacted.
 	Redact    string     `json:"redact,omitempty"`
 	Redaction *Redaction `json:"redaction,omitempty"`
-	// ParentValues are the values for the placeholders that a calling agent has put into the input. A target
+	// ParentValues are the values in the input that the calling agent's model knows only as placeholders. A target
 	// gets those that its ruleset doesn't hide.
 	ParentValues []model.Restored `json:"parent_values,omitempty"`
 	// Attempt is the fencing token between the two stores. It is incremented with each offer, and when the origin gives up a

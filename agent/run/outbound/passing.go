@@ -2,11 +2,11 @@ package outbound
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 	"sync"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
@@ -15,12 +15,13 @@ import (
 // A target's own ruleset decides which types it gets, also of the values that a model here has known only as
 // placeholders. A child run is stored with those placeholders, so whatever doesn't ask this file keeps them.
 
-// passingValues returns those of the parent's values that a target with these rules gets. rules is nil for
-// a target that gets everything.
-func (f *Forward) passingValues(rules *policy.Rules) parentValues {
-	return slices.DeleteFunc(slices.Clone(f.ParentValues), func(r model.Restored) bool {
-		return rules != nil && !rules.Passes(r.Type, r.Value)
-	})
+// withParentValues returns an input with those of the parent's values that a target with these rules gets, and with
+// placeholders for the others. rules is nil for a target that gets everything.
+func (f *Forward) withParentValues(in run.Input, earlier int, rules *policy.Rules) run.Input {
+	if len(f.ParentValues) > 0 {
+		in.Redact(parentValues{f.ParentValues, rules}, earlier)
+	}
+	return in
 }
 
 // passes returns a function that reports whether the ruleset of the run's offer lets a value pass.
@@ -36,21 +37,30 @@ func (f *Forward) passes() func(model.Restored) bool {
 	}
 }
 
-// parentValues is a run.Redactor that puts values in place of their placeholders.
-type parentValues []model.Restored
+// parentValues is a run.Redactor for withParentValues.
+type parentValues struct {
+	all   []model.Restored
+	rules *policy.Rules
+}
 
-// Redact implements run.Redactor.
-func (values parentValues) Redact(text string) string {
+// Redact implements run.Redactor. The text has values if no target redacted when the run was created.
+func (p parentValues) Redact(text string) string {
 	isJSON := json.Valid([]byte(text))
 
+	var hidden []model.Restored
 	var pairs []string
-	for _, r := range values {
+	for _, r := range p.all {
+		if p.rules != nil && !p.rules.Passes(r.Type, r.Value) {
+			hidden = append(hidden, r)
+			continue
+		}
+
 		if quoted := rawjson.Quote(r.Value); isJSON {
 			r.Value = string(quoted[1 : len(quoted)-1])
 		}
 		pairs = append(pairs, r.Placeholder, r.Value)
 	}
-	return strings.NewReplacer(pairs...).Replace(text)
+	return strings.NewReplacer(pairs...).Replace(service.WithPlaceholders(text, hidden))
 }
 
 // RedactJSON implements run.Redactor. A child's input has nothing but texts.

@@ -154,10 +154,7 @@ func (f *Forward) Outbound() (*Outbound, error) {
 // unredacted returns the content before the rules of the current target are applied. They are nil if it has none.
 func (f *Forward) unredacted(rules *policy.Rules) *Outbound {
 	out := &Outbound{Input: f.Input, Context: f.ForwardedContext(), OutputSchema: f.Request.OutputSchema}
-	if values := f.passingValues(rules); len(values) > 0 {
-		out.Input.Redact(values, f.earlierMessages())
-	}
-
+	out.Input = f.withParentValues(out.Input, f.earlierMessages(), rules)
 	out.Context.UserID = f.Pseudonyms.user(out.Context.UserID)
 	if f.Target().NoClientTools {
 		out.Input = withoutClientTools(out.Input)

@@ -170,11 +170,7 @@ func (s *Screener) screenRun(ctx context.Context, o *outboundRules, f *Forward) 
 			earlier = append(earlier, f.history[i].Content)
 		}
 	}
-	input := f.Request.Input
-	if values := f.passingValues(o.redacting); len(values) > 0 {
-		input.Redact(values, 0)
-	}
-
+	input := f.withParentValues(f.Request.Input, 0, o.redacting)
 	err = cmp.Or(
 		o.check("the input", input.Texts(), input.Documents()...),
 		o.check("an earlier turn of the conversation", earlier),

@@ -321,17 +321,18 @@ func (s *Service) prepareConcealed(ctx context.Context, by *run.Assignment, span
 	return s.PrepareChild(ctx, by, spanID, c)
 }
 
-// keepParentValues stores the values of a forwarded child's placeholders with it, so that each of its
+// keepParentValues stores the parent's hidden values with a forwarded child, so that each of its
 // targets can get those that the target's own ruleset allows.
 func (s *Service) keepParentValues(ctx context.Context, a *CreateArgs, c *Child) error {
-	if a.Forwarding == nil || len(c.concealed)+len(c.Earlier) == 0 || s.rulesets == nil {
+	values := slices.Concat(c.concealed, c.Restored, c.Earlier)
+	if a.Forwarding == nil || len(values) == 0 || s.rulesets == nil {
 		return nil
 	}
 
 	return s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		on, err := feature.ExactRedaction.IsOn(r)
 		if on {
-			a.Forwarding.ParentValues = slices.Concat(c.concealed, c.Earlier)
+			a.Forwarding.ParentValues = values
 		}
 		return err
 	})
