@@ -141,18 +141,23 @@ func (o *organisation) markContent() {
 // markUsers gives the tenant marked users, with budgets, conversations and a refusal.
 func (o *organisation) markUsers() {
 	o.Helper()
+	remove := func(path string) {
+		_, err := o.tenant.Do(o.Context(), client.Request{Method: "DELETE", Path: path})
+		o.must(err)
+	}
+
 	const budget = `{"budget":{"per":"user","id":%q,"max_cost_usd":%d,"window":"month"}}`
 	o.do("PUT", "/v1/budgets/a-zq9userfirst", fmt.Sprintf(budget, "zq9userfirst", 5))
 	o.do("PUT", "/v1/budgets/each-user", fmt.Sprintf(budget, "", 5))
 	o.do("PUT", "/v1/budgets/user-zq9userpoor", fmt.Sprintf(budget, "zq9userpoor", 0))
 	o.do("PUT", "/v1/budgets/user-zq9usergone", fmt.Sprintf(budget, "zq9usergone", 5))
-	o.do("DELETE", "/v1/budgets/user-zq9usergone", "")
+	remove("/v1/budgets/user-zq9usergone")
 
 	const turn = `{%s,"context":{"user_id":%q,"session_id":"zq9session"},"conversation":{"id":%[2]q}}`
 	for _, agentID := range []string{"agt_marked", "agt_far"} {
 		for _, user := range []string{"zq9userfirst", "zq9userjane"} {
 			o.run(agentID, fmt.Sprintf(turn, text("hello"), user), "completed", "status")
-			o.do("DELETE", "/v1/conversations/"+user, "")
+			remove("/v1/conversations/" + user)
 		}
 	}
 	o.run("agt_marked", fmt.Sprintf(turn, text("hello"), "zq9userpoor"), "failed", "status")

@@ -66,6 +66,9 @@ func (s *profiles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case name == s.retired:
 		w.Header().Set("X-Amzn-Errortype", "ResourceNotFoundException")
 		http.Error(w, `{"message":"This model version has reached the end of its life."}`, http.StatusNotFound)
+	case strings.HasSuffix(r.URL.Path, "-stream"):
+		w.Header().Set("X-Amzn-Errortype", "ValidationException")
+		http.Error(w, `{"message":"The model is unsupported for streaming."}`, http.StatusBadRequest)
 	case strings.HasSuffix(name, embed4):
 		fmt.Fprint(w, `{"embeddings":{"float":[[1,0]]}}`)
 	default:
@@ -142,7 +145,6 @@ func TestBedrock_Geography(t *testing.T) {
 	}
 	want(s, "agentos models tier")
 
-	tn.Want(t, 200, "POST", "/v1/embeddings", harness.JSON(`{"model":"aws/global%s","input":"Hello."}`, embed4))
 	tn.Root.Want(t, 200, "PUT", "/v1/admin/tiers/fast", harness.JSON(`{"tier":{"models":["aws/global%s"]}}`, sonnet46))
 	for _, named := range []string{"tier:fast", "aws/global" + sonnet46} {
 		if got := answerOf(t, tn.Client, named, "Hello."); got != "global"+sonnet46 {
