@@ -131,6 +131,8 @@ type Placed struct {
 	Targets []Target
 	// InputSchema is the one that the route has pinned for the first of Targets, or nil.
 	InputSchema json.RawMessage
+	// Accepted is the output schema that binds the run at the first of Targets, or nil.
+	Accepted *agent.AcceptedSchema
 	// Live says that the first of Targets responds and is accepting runs.
 	Live    bool
 	RouteID string

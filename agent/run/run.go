@@ -107,7 +107,7 @@ type Request struct {
 // ToolCall describes the tool whose call has created a run.
 type ToolCall struct {
 	ToolID string `json:"tool_id"`
-	// Accepted is set if the tool has its output schema from an offer.
+	// Accepted is set if the tool has its output schema from an offer, or the route has bound the call.
 	Accepted *agent.AcceptedSchema `json:"accepted_schema,omitempty"`
 }
 

@@ -17,7 +17,7 @@ type VerdictCode string
 
 // NeedsConsent reports whether the code says that the buyer has to accept the offer again.
 func (c VerdictCode) NeedsConsent() bool {
-	return c == VerdictPriceChanged || c == VerdictTermsNotAccepted
+	return c == VerdictPriceChanged || c == VerdictSchemaChanged || c == VerdictTermsNotAccepted
 }
 
 // The codes of a verdict.

@@ -104,4 +104,6 @@ type MissingAgent struct {
 	AgentID  string `json:"agent_id"`
 	// Defined says that the agent exists, but is turned off or can't be executed under its offer.
 	Defined bool `json:"defined,omitempty"`
+	// NeedsSubcontracts says that only the runs of a route that hasn't accepted subcontracts are refused.
+	NeedsSubcontracts bool `json:"needs_subcontracts,omitempty"`
 }

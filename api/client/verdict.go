@@ -14,7 +14,7 @@ type TargetVerdict struct {
 // Blocks reports whether v says that runs don't get through. It returns false for nil.
 func (v *TargetVerdict) Blocks() bool { return v != nil && v.Code != "ok" }
 
-// NeedsConsent reports whether runs are refused until the tenant accepts the offer's price.
+// NeedsConsent reports whether runs are refused until the tenant accepts the offer again.
 func (v *TargetVerdict) NeedsConsent() bool {
-	return v != nil && (v.Code == "price_changed" || v.Code == "terms_not_accepted")
+	return v != nil && (v.Code == "price_changed" || v.Code == "schema_changed" || v.Code == "terms_not_accepted")
 }

@@ -273,6 +273,14 @@ func (s *schemaTrade) protectsResale(t *testing.T) {
 
 	result(s.buyer.UseOffer(t.Context(), "globex", agentID, client.OfferUse{}))(t)
 	s.buyer.wantAnswer(t, agentID, script, inCents, true)
+
+	// A tool's call has the accepted schema as its own.
+	s.seller.put(t, agentID, requiring(inCents, `,"note":{"type":"string"}`))
+	call := input(script)
+	call.OutputSchema = []byte(strings.TrimPrefix(requiring(inCents, ""), `"output_schema":`))
+	if got := s.buyer.run(t, agentID, call); got.Status != "completed" {
+		t.Errorf("after a new optional field: got the error %+v, want a completed run", got.Error)
+	}
 }
 
 // survivesEdits edits a sold agent while its runs start, wait and resume. Each run answers in the schema

@@ -166,9 +166,12 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		!k.caps.PassesOn(match.AgentID):
 		return "the peer does not host the agent " + match.AgentID,
 			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
-	case k.caps.Missing(tenantID, match.AgentID) != nil:
+	case k.caps.Missing(tenantID, match.AgentID, nil) != nil:
 		return "the peer does not host the agent " + match.AgentID + ", or can't run it",
 			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
+	case k.caps.Missing(tenantID, match.AgentID, t.target.TermsAt(time.Now())) != nil:
+		return "the agent " + match.AgentID + " needs subcontracts, which the route has not accepted",
+			fmt.Sprintf("run 'agentos offers use %s/%s'", k.peering.Organization, match.AgentID)
 	case t.route.RequireReceipts && t.target.TermsAt(time.Now()).Priced() && !slices.Contains(features, receiptsFeature):
 		return "the route requires receipts, but the peer lacks that feature", upgradeRemedy
 	case g.MaxDataClassification != "" && class > most:

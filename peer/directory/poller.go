@@ -88,6 +88,8 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 	var last time.Time
 	next := time.Now().Add(first)
 	for {
+		asked := false
+
 		select {
 		case <-ctx.Done():
 			return
@@ -101,13 +103,13 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 			}
 			continue
 
-		case <-p.now: // somebody waits for the report, so it has to be stored
-			writes = rate.NewLimiter(writes.Limit(), writes.Burst())
+		case <-p.now:
+			asked = true
 
 		case <-timer.C:
 		}
 
-		if p.begin() {
+		if p.begin() || asked { // somebody waits for the report, so it has to be stored
 			writes = rate.NewLimiter(writes.Limit(), writes.Burst())
 		}
 

@@ -1,14 +1,18 @@
 package offer_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/offer"
+	"github.com/nexixai/agentos/peer/registry"
 )
 
 const valid = `{"tenant_id":"tnt_a","agent_id":"agt_x","terms":{"per_run_usd":0.02,"cap_usd":0.02},"journal":"withheld",` +
@@ -58,6 +62,44 @@ func TestDetails_References(t *testing.T) {
 			t.Errorf("%s: %v", ref, err)
 		}
 	}
+}
+
+// slowSeller sends the valid offer after a delay.
+type slowSeller struct {
+	offer.Peers
+	delay time.Duration
+}
+
+func (*slowSeller) Down(string) bool { return false }
+
+func (s *slowSeller) Fetch(ctx context.Context, _ *registry.Peering, _ string, _ int64) ([]byte, error) {
+	select {
+	case <-time.After(s.delay):
+		return page(valid), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// The cache outwaits a seller's probe of its model, and never passes an old schema for a changed offer.
+func TestSchemaCache_SlowSeller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		seller := new(slowSeller)
+		cache := offer.NewSchemaCache(seller)
+
+		for _, c := range []struct {
+			delay  time.Duration
+			digest string
+			known  bool
+		}{{3 * time.Second, "d", true}, {time.Hour, "d", true}, {time.Hour, "changed", false}} {
+			seller.delay = c.delay
+			reported := &registry.OfferSummary{TenantID: "tnt_a", AgentID: "agt_x", Digest: c.digest}
+
+			if _, known := cache.Output(new(registry.Peering), reported, time.Now()); known != c.known {
+				t.Errorf("digest %s after %v: got a known schema: %t, want %t", c.digest, c.delay, known, c.known)
+			}
+		}
+	})
 }
 
 func FuzzDecodePage(f *testing.F) {

@@ -119,7 +119,7 @@ func (p *Placer) RemoteAgent(ctx context.Context, by *tenancy.Auth, agentID stri
 		peers := p.related(p.o.Peers.ByName(targets(routes)))
 		var lacking []string
 		for _, peer := range peers {
-			if peer.Capabilities.Missing(by.TenantID, agentID) != nil {
+			if peer.Capabilities.Missing(by.TenantID, agentID, nil) != nil {
 				lacking = append(lacking, peer.PeeringID)
 			}
 		}

@@ -297,6 +297,7 @@ func (d *decision) addTarget(p *run.Placed, o *option) {
 	switch {
 	case len(p.Targets) == 0:
 		p.Redact = o.redact
+		p.Accepted = o.accepted
 		p.Live = o.idle < 2 && !o.target.Barred()
 		if o.pinned != nil {
 			p.InputSchema = o.pinned.InputSchema

@@ -16,7 +16,7 @@ func (d *decision) checkAgent(o *option, p *Peer) {
 		return
 	}
 	// checkTerms deals with an agent that is turned off, and with the agent of an offer.
-	missing := p.Capabilities.Missing(d.tenantID, d.agentID)
+	missing := p.Capabilities.Missing(d.tenantID, d.agentID, o.target.Terms)
 	if missing != nil && !missing.Defined && o.pinned == nil {
 		o.fail(run.VerdictAgentMissing, "agent", "agent:"+d.agentID, "The agent %s is not hosted by the peer.", d.agentID)
 		return

@@ -152,7 +152,7 @@ func (d *decision) granting(p *Peer) bool {
 // names reports whether the peer says that it hosts the agent. If the peer doesn't report its agents, a route that names the
 // agent is enough.
 func (d *decision) names(p *Peer, routed bool) bool {
-	if missing := p.Capabilities.Missing(d.tenantID, d.agentID); missing != nil && !missing.Defined {
+	if missing := p.Capabilities.Missing(d.tenantID, d.agentID, nil); missing != nil && !missing.Defined {
 		return routed && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.usesOffer() })
 	}
 	if !d.reportsAgents(p) || routed && p.Capabilities.PassesOn(d.agentID) {

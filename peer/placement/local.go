@@ -83,9 +83,11 @@ func (p *Placer) localReport(ctx context.Context, peering *registry.Peering, a *
 			}}
 		}
 
-		if offer != nil && active && needsSupplier && !offer.At(time.Now()).Terms.Subcontracts {
+		if offer != nil && active && needsSupplier {
 			bought := registry.TenantAgent{TenantID: a.Auth.TenantID, AgentID: a.AgentID}
-			report.MissingAgents = []registry.MissingAgent{{TenantAgent: bought, Defined: true}}
+			report.MissingAgents = []registry.MissingAgent{{
+				TenantAgent: bought, Defined: true, NeedsSubcontracts: offer.At(time.Now()).Terms.Subcontracts,
+			}}
 		}
 
 		if offer != nil {

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -56,6 +58,10 @@ func (d *decision) checkSchema(o *option, p *Peer, offer *registry.OfferSummary)
 	}
 
 	present, known := d.presentSchema(o, p, offer)
+	if !known && o.unguarded() {
+		o.refusalCode = cmp.Or(o.refusalCode, fault.Unavailable) // so the run waits
+		d.refuse(o, run.VerdictNotReady, "The offer has changed, and %s has not sent its output schema yet.", o.Organization)
+	}
 	if !known || agent.ExtendsSchema(o.accepted.Output, present) {
 		return
 	}
@@ -75,16 +81,25 @@ func (d *decision) checkSchema(o *option, p *Peer, offer *registry.OfferSummary)
 // presentSchema returns the output schema of an offer. A report is some seconds old, so a seller that
 // wouldn't refuse a run itself is asked before each one that relies on a schema.
 func (d *decision) presentSchema(o *option, p *Peer, offer *registry.OfferSummary) (_ json.RawMessage, known bool) {
-	unguarded := !o.checksSchema && len(o.accepted.Output) > 0
+	asksFirst := o.unguarded() && d.in.Asked.RunID != ""
+	if asksFirst {
+		present, known := d.in.Here.OfferedSchema(p.Peering, offer, d.in.Now)
+		if known {
+			return present, true
+		}
+	}
 
 	switch {
-	case unguarded && d.in.Asked.RunID != "":
-		return d.in.Here.OfferedSchema(p.Peering, offer, d.in.Now)
 	case o.pinned != nil && o.pinned.Digest() == offer.Digest:
 		return o.pinned.OutputSchema, true
+	case asksFirst:
+		return nil, false
 	}
 	return d.in.Here.OfferedSchema(p.Peering, offer, d.route.UpdatedAt)
 }
+
+// unguarded reports whether a run relies on a schema that its seller doesn't check.
+func (o *option) unguarded() bool { return !o.checksSchema && len(o.accepted.Output) > 0 }
 
 // keepBoundSchemas keeps the schemas of the stored route binding, whichever client has edited its targets.
 func keepBoundSchemas(route, old *Route) {

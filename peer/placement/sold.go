@@ -35,10 +35,11 @@ func (p *Placer) confineSold(ctx context.Context, a *run.Placing, routes []*Rout
 // sends. own is nil if the tenant lacks the agent, and mayPassOn is false under an offer without subcontracts.
 func (r *Routes) RefusesAll(ctx context.Context, tenantID, agentID string, own *agent.Agent, mayPassOn bool) bool {
 	routes, err := r.of(ctx, tenantID, false)
-	if err != nil {
-		return false
-	}
+	return err == nil && r.refuseAll(routes, agentID, own, mayPassOn)
+}
 
+// refuseAll is RefusesAll for a tenant with these routes.
+func (r *Routes) refuseAll(routes []*Route, agentID string, own *agent.Agent, mayPassOn bool) bool {
 	var someLeave, someStay, allMatch bool
 	for _, route := range routes {
 		match := route.Match
@@ -63,5 +64,13 @@ func (r *Routes) RefusesAll(ctx context.Context, tenantID, agentID string, own *
 
 // NeedsSupplier reports whether an agent can be sold only with subcontracts.
 func (p *Placer) NeedsSupplier(ctx context.Context, sold *agent.Agent) bool {
-	return sold != nil && p.o.Routes.RefusesAll(ctx, sold.TenantID, sold.ID, sold, false)
+	return sold != nil && p.o.Routes.SupplierCheck(ctx, sold.TenantID)(sold)
+}
+
+// SupplierCheck returns NeedsSupplier for a tenant's agents, as a function that reads nothing.
+func (r *Routes) SupplierCheck(ctx context.Context, tenantID string) func(*agent.Agent) bool {
+	routes, _ := r.of(ctx, tenantID, false) // without them, no agent needs one
+	return func(sold *agent.Agent) bool {
+		return sold.Status != agent.Inactive && r.refuseAll(routes, sold.ID, sold, false)
+	}
 }

@@ -68,7 +68,7 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 	offer, isOffered := d.offerOf(p.Capabilities, d.agentID)
 	offered := offer.At(d.in.Now).Terms
 
-	missing := p.Capabilities.Missing(d.tenantID, d.agentID)
+	missing := p.Capabilities.Missing(d.tenantID, d.agentID, accepted)
 	onlyForOffers := grant.Agents != nil && !grant.ShowsAgents()
 	needsOffer := o.pinned != nil && (onlyForOffers || missing != nil)
 	if missing != nil && !missing.Defined {
@@ -81,6 +81,8 @@ func (d *decision) checkTerms(o *option, p *Peer, grant *registry.Grant) {
 	case !isOffered && needsOffer:
 		d.refuse(o, run.VerdictOfferWithdrawn, "%s doesn't offer the agent %s at present.", o.Organization, d.agentID)
 		o.uncertain = missing == nil // a grant that outlasts its offer allows free runs
+	case missing != nil && missing.NeedsSubcontracts:
+		d.refuse(o, run.VerdictTermsNotAccepted, "The agent needs subcontracts, but they have not been accepted for the route.")
 	case missing != nil && missing.Defined:
 		d.refuse(o, run.VerdictAgentMissing, "%s can't execute the agent %s: it is inactive, or its offer lacks --subcontracts.",
 			o.Organization, d.agentID)

@@ -1,9 +1,13 @@
 package placement_test
 
 import (
+	"encoding/json"
 	"testing"
+	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -68,6 +72,42 @@ func TestDecide_RefusingTargetIsLast(t *testing.T) {
 		}
 		if made.Targets[1].Tier <= made.Targets[0].Tier {
 			t.Errorf("%s: got the targets %+v, want that a run waits for a busy fallback", name, made.Targets)
+		}
+	}
+}
+
+// A seller that doesn't check the accepted schema would execute a held run that can only fail.
+//
+// Requirements: P11.
+func TestDecide_SellerIgnoresSchema(t *testing.T) {
+	pinned := &agent.Details{OutputSchema: json.RawMessage(`{"required":["amount"]}`)}
+
+	for name, c := range map[string]struct {
+		digest, present string // present is "" if the seller doesn't send it
+		code            fault.Code
+		permanent       bool
+	}{
+		"changed":               {"new", `{"required":["total"]}`, fault.Conflict, true},
+		"changed and unknown":   {"new", "", fault.Unavailable, false},
+		"unchanged and unknown": {pinned.Digest(), "", "", false},
+	} {
+		in := withFallback(peer("globex", "stk_g1", selling("tnt_demo", 2)), peer("initech", "stk_i1"))
+		in.Asked.RunID = "run_held"
+		in.Asked.Held = true
+		in.Routes[0].Targets = in.Routes[0].Targets[:1]
+		in.Routes[0].Targets[0].Pinned = pinned
+		in.Routes[0].Targets[0].BindsSchema = true
+		in.Peers[0].Capabilities.Offers[0].Digest = c.digest
+		in.Here.OfferedSchema = func(*registry.Peering, *registry.OfferSummary, time.Time) (json.RawMessage, bool) {
+			return json.RawMessage(c.present), c.present != ""
+		}
+
+		var got run.Refusal
+		if target := placement.Decide(in).Targets[0]; target.Barred() {
+			got = target.Objection.Refusal
+		}
+		if got.Code != c.code || got.Permanent != c.permanent {
+			t.Errorf("%s: got the objection %+v, want the code %q, permanent: %t", name, got, c.code, c.permanent)
 		}
 	}
 }

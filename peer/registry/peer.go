@@ -101,12 +101,17 @@ type UnacceptedOffer struct {
 type MissingAgent struct {
 	TenantAgent
 	Defined bool `json:"defined,omitempty"`
+	// NeedsSubcontracts says that the offer declares subcontracts, and only runs that forbid them are refused.
+	NeedsSubcontracts bool `json:"needs_subcontracts,omitempty"`
 }
 
-// Missing returns what the node has said about an agent of which it refuses a tenant's runs, or nil. c may be nil.
-func (c *Capabilities) Missing(tenantID, agentID string) *MissingAgent {
+// Missing returns what the node has said about an agent of which it refuses a tenant's runs, or nil.
+// accepted are the terms of those runs. c and accepted may be nil.
+func (c *Capabilities) Missing(tenantID, agentID string, accepted *negotiation.Terms) *MissingAgent {
+	forbids := accepted != nil && !accepted.Subcontracts
+
 	for i := 0; c != nil && i < len(c.MissingAgents); i++ {
-		if m := &c.MissingAgents[i]; m.TenantID == tenantID && m.AgentID == agentID {
+		if m := &c.MissingAgents[i]; m.TenantID == tenantID && m.AgentID == agentID && (forbids || !m.NeedsSubcontracts) {
 			return m
 		}
 	}

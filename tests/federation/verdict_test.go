@@ -57,7 +57,7 @@ func (w *verdictWorld) wantEverywhere(t *testing.T, seller, code, remedy string)
 func (w *verdictWorld) addsUnacceptedFallback(t *testing.T) {
 	saved := submitConsoleForm(t, w.buyer, "/console/routes/"+verdictRoute, `name="editor"`,
 		url.Values{"do": {"save"}, "new_target.name": {"initech"}, "new_target.weight": {"0"}})
-	mentions(t, saved, "Saved.", `Runs are refused until you <a href="/console/catalog/initech/agt_x">accept the price`)
+	mentions(t, saved, "Saved.", `Runs are refused until you <a href="/console/catalog/initech/agt_x">accept the offer`)
 
 	w.wantEverywhere(t, "initech", "terms_not_accepted", "agentos offers use initech/agt_x")
 

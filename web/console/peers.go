@@ -228,7 +228,7 @@ func lineOf(p *client.KnownPeer) peerLine {
 	if p.Verdict.Blocks() {
 		l.Gist = cmp.Or(l.Gist, p.Verdict.Message)
 		if p.Verdict.NeedsConsent() {
-			l.Gist += " Runs are refused until the price is accepted."
+			l.Gist += " Runs are refused until the offer is accepted."
 		}
 		return l
 	}

@@ -19,7 +19,7 @@ func TestVerdicts_PeerPages(t *testing.T) {
 	}{
 		"a changed price": {
 			node: `,"verdict":` + dearer, stats: stats,
-			want:     map[string]string{"/": "1 of 1", "/partners/globex": `<a href="/console/catalog/globex/agt_x">accept the price</a>`},
+			want:     map[string]string{"/": "1 of 1", "/partners/globex": `<a href="/console/catalog/globex/agt_x">accept the offer</a>`},
 			unwanted: map[string]string{"/partners/globex": "agentos offers use"},
 		},
 		"a suspended peering": {

@@ -66,8 +66,7 @@ func (s *Service) ReviewTargets(ctx context.Context, f *Forward) (changed bool, 
 	return true, err
 }
 
-// presentTargets places a held run again. If its route no longer applies, the run keeps its targets, and
-// they decide for themselves.
+// presentTargets places a held run again. If its route no longer applies, the run keeps its targets.
 func (s *Service) presentTargets(ctx context.Context, f *Forward, fresh bool) ([]run.Target, error) {
 	r := f.Restrictions
 	asked := run.Placing{
@@ -99,7 +98,20 @@ func (s *Service) presentTargets(ctx context.Context, f *Forward, fresh bool) ([
 	if err == nil && placed.RouteID == f.RouteID {
 		return f.mergeTargets(placed), nil
 	}
-	return withObjection(f.Targets, nil), nil
+	return withFinalObjections(f.Targets), nil
+}
+
+// withFinalObjections returns a copy of targets that get no further verdict. Those that are barred are
+// ruled out, and the others decide for themselves.
+func withFinalObjections(targets []run.Target) []run.Target {
+	final := withObjection(targets, nil)
+	for i := range targets {
+		if targets[i].Barred() {
+			final[i].Objection = new(*targets[i].Objection)
+			final[i].Objection.Permanent = true
+		}
+	}
+	return final
 }
 
 // mergeTargets returns the run's targets as a new placement has them, followed by those that it adds.

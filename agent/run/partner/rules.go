@@ -13,7 +13,6 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/negotiation"
 )
 
@@ -111,7 +110,7 @@ func (h *Host) Accept(asked *run.Request) (req run.Request, err error) {
 		p.ReasoningEffort = ""
 	}
 	if h.sendsSchema() {
-		if len(req.OutputSchema) > 0 && !strictjson.Equal(req.OutputSchema, h.OutputSchema) {
+		if len(req.OutputSchema) > 0 && !agent.ExtendsSchema(req.OutputSchema, h.OutputSchema) {
 			return req, fault.Invalid("output_schema",
 				"The offer for this agent does not allow a custom output_schema; omit the field.")
 		}

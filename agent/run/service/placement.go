@@ -2,8 +2,10 @@ package service
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -74,6 +76,11 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 		}
 		return nil
 	}
+	if req.Call != nil && req.Call.Accepted == nil && placed.Accepted != nil {
+		if err := a.bindCall(req.Call.ToolID, placed.Accepted); err != nil {
+			return err
+		}
+	}
 	a.Forwarding = s.screener.PlanForwarding(&meta.Constraints, &asked, placed)
 	a.Forwarding.Given = a.Given
 	if a.ResumeOf != "" {
@@ -86,6 +93,19 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 		a.OfferID = id.New(id.Event)
 	}
 	return nil
+}
+
+// bindCall stores the schema that binds a tool's call now. The request keeps the tool's present schema, so
+// the run must not follow a schema that its route accepts later.
+func (a *CreateArgs) bindCall(toolID string, accepted *agent.AcceptedSchema) (err error) {
+	var rec state.Record
+	if err := json.Unmarshal(a.Record, &rec); err != nil {
+		return err
+	}
+
+	rec.Call = &run.ToolCall{ToolID: toolID, Accepted: accepted}
+	a.Record, err = storage.Encode(&rec)
+	return err
 }
 
 // addEarlierRuns sets the fields New, Home and HomeFailed of asked.

@@ -207,13 +207,21 @@ func (h Handler) discloseMissing(caps *registry.Capabilities) error {
 				return err
 			}
 
-			mayPassOn := !slices.ContainsFunc(caps.Offers, func(o registry.OfferSummary) bool {
-				return o.TenantID == g.TenantID && o.AgentID == agentID && !o.At(time.Now()).Terms.Subcontracts
+			i := slices.IndexFunc(caps.Offers, func(o registry.OfferSummary) bool {
+				return o.TenantID == g.TenantID && o.AgentID == agentID
 			})
-			missing := !active || h.services.Routes.RefusesAll(h.Context(), g.LocalTenantID, agentID, own, mayPassOn)
-			if missing && len(caps.MissingAgents) < registry.MaxOffers {
-				granted := registry.TenantAgent{TenantID: g.TenantID, AgentID: agentID}
-				caps.MissingAgents = append(caps.MissingAgents, registry.MissingAgent{TenantAgent: granted, Defined: own != nil})
+			offered := i >= 0
+			subcontracts := offered && caps.Offers[i].At(time.Now()).Terms.Subcontracts
+			refusesAll := func(mayPassOn bool) bool {
+				return !active || h.services.Routes.RefusesAll(h.Context(), g.LocalTenantID, agentID, own, mayPassOn)
+			}
+
+			if refusesAll(!offered) && len(caps.MissingAgents) < registry.MaxOffers {
+				passesOn := subcontracts && !refusesAll(true)
+				caps.MissingAgents = append(caps.MissingAgents, registry.MissingAgent{
+					TenantAgent: registry.TenantAgent{TenantID: g.TenantID, AgentID: agentID},
+					Defined:     own != nil || passesOn, NeedsSubcontracts: passesOn,
+				})
 			}
 		}
 	}

@@ -5,6 +5,7 @@ package impact
 import (
 	"slices"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/reach"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -19,6 +20,8 @@ type Options struct {
 	// TenantID is the tenant of the change, and Routes are its routes by agent.
 	TenantID string
 	Routes   map[string]*placement.Route
+	// NeedsSupplier reports whether one of its agents can be sold only with subcontracts.
+	NeedsSupplier func(*agent.Agent) bool
 	// Organization is this cluster's.
 	Organization string
 	// Issuers have the rules that give members access without a key.

@@ -89,7 +89,8 @@ func (c *Checker) problems(o *registry.Offer, p *registry.Peering, change Change
 			"put the offer with --subcontracts")
 	}
 
-	if c.needsSupplier(o) && !o.At(time.Now()).Terms.Subcontracts {
+	sold, err := c.o.Definitions.Agent(c.o.Store, o.TenantID, o.AgentID)
+	if err == nil && c.o.NeedsSupplier(sold) && !o.At(time.Now()).Terms.Subcontracts {
 		found = append(found, "it has neither instructions nor tools, and a route sends its runs elsewhere, so they are "+
 			"refused; put the offer with --subcontracts")
 	}
@@ -160,18 +161,6 @@ func memoryProblems(o *registry.Offer, g *registry.Grant, reached *reach.Set) (f
 // consented reports whether the memory is private, or the offer shares it.
 func consented(o *registry.Offer, m reach.Memory) bool {
 	return m.SharedNamespace == "" || o.SharesAnyNamespace() || slices.Contains(o.SharedNamespaces, m.SharedNamespace)
-}
-
-// needsSupplier reports whether the offered agent only stands for that of a supplier.
-func (c *Checker) needsSupplier(o *registry.Offer) bool {
-	route := c.o.Routes[o.AgentID]
-	mayStay := func(t placement.Target) bool { return t.Local || t.StackID != "" }
-	if route == nil || slices.ContainsFunc(route.Targets, mayStay) {
-		return false
-	}
-
-	sold, err := c.o.Definitions.Agent(c.o.Store, o.TenantID, o.AgentID)
-	return err == nil && sold.Empty()
 }
 
 // suppliedAgents returns the called agents that only another organisation or tenant can execute.

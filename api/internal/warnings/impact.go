@@ -14,6 +14,7 @@ func (f Finder) OfImpact(tenantID string, check func(*impact.Checker) []string) 
 		NameBuyers: f.Auth.Has(tenancy.TenantsAdmin) || f.Auth.Has(tenancy.PlatformAdmin),
 	}
 	o.Routes, _ = f.services.Routes.ForAgents(f.Context(), tenantID)
+	o.NeedsSupplier = f.services.Routes.SupplierCheck(f.Context(), tenantID)
 	o.Issuers, _, _ = f.services.Issuers.List(f.Context(), storage.Read{})
 
 	_ = f.services.Store.View(f.Context(), storage.Read{}, func(r storage.Snapshot) error {

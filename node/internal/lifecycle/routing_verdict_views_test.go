@@ -207,9 +207,9 @@ func (s *verdictScene) wantPeerPages(when string, verdict *client.TargetVerdict)
 		s.w.t.Errorf("%s: got a red map: %t, want %t", when, red, verdict.Blocks())
 	}
 
-	link := `href="/console/catalog/globex/` + routedAgentID + `">accept the price`
+	link := `href="/console/catalog/globex/` + routedAgentID + `">accept the offer`
 	if linked := strings.Contains(s.page("/routes/"+s.routeID), link); linked != verdict.NeedsConsent() {
-		s.w.t.Errorf("%s: got a link to accept the price: %t, want %t", when, linked, verdict.NeedsConsent())
+		s.w.t.Errorf("%s: got a link to accept the offer: %t, want %t", when, linked, verdict.NeedsConsent())
 	}
 }
 

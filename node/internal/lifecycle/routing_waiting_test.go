@@ -198,6 +198,11 @@ func TestVerdict_SellerSeesUnacceptedPrice(t *testing.T) {
 		wantList(t, "after the rise", verdicts(), routedTenantID+" price_changed")
 		s.accept()
 		wantList(t, "after the acceptance", verdicts())
+
+		s.setOutputSchema([]byte(`{"type":"object","required":["total"]}`))
+		if got := verdicts(); !slices.Contains(got, routedTenantID+" schema_changed") {
+			t.Errorf("after a new schema: got the verdicts %q, want schema_changed", got)
+		}
 	})
 }
 
@@ -218,5 +223,87 @@ func TestVerdict_OneRouteIsBlocked(t *testing.T) {
 				t.Errorf("%s: got\n%s\nwant %q, and no verdict on the whole peer", path, got, want)
 			}
 		}
+	})
+}
+
+// Without it, deleting a route would send a held run to a target that had been removed from that route.
+//
+// Requirements: P5.
+func TestVerdict_DeletedRouteLiftsNoBar(t *testing.T) {
+	inVerdictScene(t, func(s *verdictScene) {
+		s.disconnect("globex", "initech")
+		runID := s.createPatient()
+		received := s.received()
+
+		s.edit(func(r *client.Route) { r.Targets = r.Targets[1:] })
+		<-time.After(time.Minute)
+		s.w.must(s.buyer.DeleteRoute(s.w.ctx(), s.routeID))
+		s.globex.org.connect()
+
+		<-time.After(2 * time.Minute)
+		if got := s.received(); !slices.Equal(got, received) {
+			t.Errorf("globex has received %q, want still %q", got, received)
+		}
+
+		s.parties["initech"].org.connect()
+		<-time.After(2 * time.Minute) // without a route, a silent peer is polled less often
+		s.wantCompleted(runID, "initech")
+	})
+}
+
+// A held call has its tool's former schema, so it can't follow a route that accepts another one.
+//
+// Requirements: P11.
+func TestVerdict_HeldCallKeepsSchema(t *testing.T) {
+	inVerdictScene(t, func(s *verdictScene) {
+		s.succeed(s.buyer.UseOffer(s.w.ctx(), "globex", routedAgentID, client.OfferUse{AsTool: "tool.sold"}))
+		s.succeed(s.buyer.PutTool(s.w.ctx(), "tool.sold", client.Tool{ // as store version 22 has it
+			Kind: "agent", Config: []byte(`{"agent_id":"` + routedAgentID + `","organization":"globex"}`),
+		}))
+		s.succeed(s.buyer.PutAgent(s.w.ctx(), "agt_claims", client.Agent{ModelRef: "builtin/echo-1", ToolIDs: []string{"tool.sold"}}))
+
+		full := obstacles()["grant_limit"]
+		full.cause(s)
+		<-time.After(verdictWithin)
+		received := s.received()
+
+		create := order(`/call tool.sold {"text":"hello"}`)
+		create.Options.TimeoutMS = time.Minute.Milliseconds()
+		created, err := s.buyer.CreateRun(s.w.ctx(), "agt_claims", create)
+		s.w.must(err)
+		<-time.After(2500 * time.Millisecond)
+
+		s.setOutputSchema([]byte(`{"type":"object","required":["total"]}`))
+		s.accept()
+		full.repair(s)
+
+		if _, got := s.result(s.buyer, created.ID); !strings.Contains(toJSON(got.Output), "schema_changed") {
+			t.Errorf("got %s, want an answer that names schema_changed", toJSON(got))
+		}
+		if got := s.received(); !slices.Equal(got, received) {
+			t.Errorf("globex has received %q, want still %q", got, received)
+		}
+	})
+}
+
+// A broker's empty agent refuses every run until the buyer has accepted the subcontracts too.
+//
+// Requirements: P5.
+func TestVerdict_SubcontractsNeedConsent(t *testing.T) {
+	inVerdictScene(t, func(s *verdictScene) {
+		wantVerdict := func(code string) {
+			<-time.After(verdictWithin)
+			if got := s.target(s.buyer, s.routeID).Verdict; got.Code != code {
+				t.Errorf("got the verdict %s, want %s", toJSON(got), code)
+			}
+		}
+
+		s.buyFromEmptyBroker()
+		s.offer(s.other, s.buyer, routedFeeUSD)
+		wantVerdict("terms_not_accepted")
+		s.wantFallback()
+
+		s.accept()
+		wantVerdict("ok")
 	})
 }

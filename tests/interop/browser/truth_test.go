@@ -336,7 +336,7 @@ func (o owned) customers(t *testing.T) {
 	o.Root.Want(t, 200, "POST", "/v1/federation/offers",
 		harness.JSON(`{"offer":{"tenant_id":%q,"agent_id":"agt_sold","customer_id":"tnt_smith","terms":{"per_run_usd":2}}}`, o.ID))
 	o.open("customers/tnt_smith")
-	o.has("main", "calls of agt_sold are refused", "must accept the price", "price changed")
+	o.has("main", "calls of agt_sold are refused", "must accept the offer", "price changed")
 	o.review("customer-refused", false)
 
 	o.confirm("#sold button")

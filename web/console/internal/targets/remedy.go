@@ -32,7 +32,7 @@ func remedyOf(q *ui.Request, r *Row) Remedy {
 	switch code := r.Verdict.Code; {
 	case r.Verdict.NeedsConsent() && r.AgentID != "":
 		remedy.Lead = "Runs are refused until you"
-		link(q.May("agents:read"), "accept the price", "catalog", cmp.Or(r.Organization, r.Name), r.AgentID)
+		link(q.May("agents:read"), "accept the offer", "catalog", cmp.Or(r.Organization, r.Name), r.AgentID)
 	case code == "suspended":
 		link(managesPeering, "resume the peering", "peerings", r.Organization)
 	case code == "ledger_stopped":
