@@ -3268,7 +3268,8 @@ components:
       properties:
         tenant_id: {type: string}
         agent_id: {type: string}
-        defined: {type: boolean, description: "The agent exists, but is turned off, or needs a supplier although its offer forbids subcontracts."}
+        defined: {type: boolean, description: "The agent exists, but is turned off, or needs a supplier."}
+        needs_subcontracts: {type: boolean, description: "The offer declares subcontracts, and only runs whose accepted terms lack them are refused."}
     UnacceptedOffer:
       type: object
       description: A route of this tenant uses the caller's offer of the agent, but has to accept it again.
