@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"time"
 	"context"
 
 	"github.com/nexixai/agentos/agent/run"
@@ -13,7 +14,15 @@ import (
 func (p *Placer) UnacceptedOffers(ctx context.Context, peering *registry.Peering) (list []registry.UnacceptedOffer) {
 	offers, _ := ReportedOffers(p.o.Peers.ByName([]string{peering.Organization}, nil), peering.ID)
 
+	// A verdict may wait for a changed offer's schema, and the peer waits for this list. A later one has the rest.
+	const patience = 500 * time.Millisecond
+	began := time.Now()
+
 	for _, offer := range offers {
+		if time.Since(began) > patience {
+			break
+		}
+
 		routes, _ := p.o.Routes.of(ctx, offer.TenantID, false) // without them, nothing is reported
 		asked := run.Placing{Auth: &tenancy.Auth{TenantID: offer.TenantID}, AgentID: offer.AgentID, Request: new(run.Request)}
 		route := p.Rule(routes, &asked, "")
