@@ -234,7 +234,7 @@ models:
 	python3 -m venv --clear $(LISTS)
 	$(LISTS)/bin/pip install --quiet --no-deps --no-compile -r model/known/reduce/requirements.txt
 	$(LISTS)/bin/pip install --quiet -c model/known/reduce/requirements.txt --no-warn-conflicts genai-prices
-	$(LISTS)/bin/python model/known/reduce/export.py $(DAY) $(LISTS) model/known/testdata/agreed.json model/known/testdata/disputed.json
+	$(LISTS)/bin/python model/known/reduce/export.py $(DAY) $(LISTS) model/known/testdata/agreed.json model/known/disputed.json
 	$(GO) run ./model/known/reduce -litellm $(LISTS)/litellm.json -genai $(LISTS)/genai.json -date $(DAY)
 	$(GO) test ./model/known ./model/backend
 

@@ -129,7 +129,8 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs, Connections: n.w.descriptors.outbound,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
 		Confine: n.confineProvider,
-		Wrap:    n.w.metrics.Count, Known: known.Info, Transport: n.w.transport, Logger: n.log.Named("model"),
+		Wrap:    n.w.metrics.Count, Known: known.Info, Disputed: known.Disputed,
+		Transport: n.w.transport, Logger: n.log.Named("model"),
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = n.guardSeal(seal)

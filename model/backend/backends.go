@@ -64,6 +64,8 @@ type Options struct {
 	Own []Record
 	// Known says what public lists know about models; nil knows nothing.
 	Known Known
+	// Disputed reports whether those lists disagree about a model's price. It may be nil.
+	Disputed func(kind, model string) bool
 	// Confine, unless nil, is like Wrap, but also applies to backends that are only being tried.
 	Confine func(model.Provider) model.Provider
 	// Wrap returns a provider to be used in the place of another one; nil changes nothing.

@@ -34,8 +34,10 @@ func (b *Backends) rank(r *Record, listed []model.Info) ranking {
 		add(name, nil)
 	}
 	elsewhere := make(map[string]bool) // models that the service answers only in ways that no adapter has
+	disputed := make(map[string]bool)
 	for i := range list {
 		m := &list[i]
+		disputed[m.Model] = b.o.Disputed != nil && b.o.Disputed(r.Kind, m.Model)
 		m.ShowsReasoning = r.Kind == "ollama" // where a large output limit would load the model with a larger context
 		if known != nil {
 			if k, ok := known(r.Kind, m.Model); ok {
@@ -51,7 +53,7 @@ func (b *Backends) rank(r *Record, listed []model.Info) ranking {
 	}
 
 	today := time.Now().UTC().Format(time.DateOnly)
-	return ranking{record: r, list: list, elsewhere: elsewhere, today: today, tiers: b.Connected()}
+	return ranking{record: r, list: list, elsewhere: elsewhere, disputed: disputed, today: today, tiers: b.Connected()}
 }
 
 // maxOutput returns the output limit that a public list has for a model, or 0.

@@ -8,9 +8,3 @@ func (b *Backends) Choose(r *Record, listed []model.Info) (first []First, succes
 	successors, _ = b.rank(r, listed).successors(r.firstChatModel())
 	return r.First, successors
 }
-
-// Prefers reports whether a new backend of a kind gets a model before those that the node knows nothing of.
-func Prefers(kind, name string) bool {
-	names := append(preferred(kind), preferredEmbedders()...)
-	return partIndex(names, name) < len(names) && !specialised.MatchString(name)
-}

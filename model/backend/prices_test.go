@@ -3,18 +3,21 @@ package backend_test
 import (
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
+	"github.com/nexixai/agentos/model/known"
 )
 
-// TestPreferred_Undisputed fails if the two public lists disagree about the price of a model that the node
-// prefers. Its calls could then be charged at a wrong price, although nobody has chosen that model.
+// TestChoice_Undisputed fails if the node chooses a model about whose price the two public lists disagree,
+// although the server has another. Its calls could then be charged at a wrong price.
 //
 // Requirements: B5.
-func TestPreferred_Undisputed(t *testing.T) {
-	raw, err := os.ReadFile("../known/testdata/disputed.json")
+func TestChoice_Undisputed(t *testing.T) {
+	raw, err := os.ReadFile("../known/disputed.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,9 +27,23 @@ func TestPreferred_Undisputed(t *testing.T) {
 		t.Fatalf("got %d models and the error %v, want some models", len(disputed), err)
 	}
 
+	n := newNode(t, func(o *backend.Options) {
+		o.Known = known.Info
+		o.Disputed = known.Disputed
+	})
 	for id, rates := range disputed {
-		if kind, name, _ := strings.Cut(id, "/"); backend.Prefers(kind, name) {
-			t.Errorf("%s: got the prices %v in LiteLLM and genai-prices, want equal ones, or another preferred model", id, rates)
+		kind, name, _ := strings.Cut(id, "/")
+		record := &backend.Record{Name: "host", Kind: kind, Region: "eu-central-1"}
+		if kind != "bedrock" {
+			record.URL = backend.DefaultURL(kind)
+		}
+
+		first, successors := n.Choose(record, []model.Info{
+			{Model: name}, {Model: "unknown-chat"}, {Model: "unknown-vectors", Capabilities: []string{model.OpEmbed}},
+		})
+		isFirst := slices.ContainsFunc(first, func(f backend.First) bool { return f.Model == name })
+		if isFirst || len(successors) > 0 {
+			t.Errorf("%s, with the prices %v: got %v and the successors %v, want other models", id, rates, first, successors)
 		}
 	}
 }

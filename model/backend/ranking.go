@@ -82,7 +82,9 @@ type ranking struct {
 	list   []model.Info
 	// elsewhere has the models that the service answers only in ways that no adapter has.
 	elsewhere map[string]bool
-	today     string // as YYYY-MM-DD
+	// disputed has the models about whose prices the public lists disagree.
+	disputed map[string]bool
+	today    string // as YYYY-MM-DD
 	// tiers has the models that the operator has named. It may be nil.
 	tiers *model.Connected
 }
@@ -136,7 +138,8 @@ func (r ranking) listIsOperators() bool {
 	return isCompatible || isOwnServer(r.record.Kind)
 }
 
-// best returns the chat models, best first. The expired ones come late, and those that aren't general last.
+// best returns the chat models, best first. The disputed ones come late, then the expired ones, and
+// those that aren't general last.
 func (r ranking) best() []model.Info {
 	names := preferred(r.record.Kind)
 	n := len(names)
@@ -149,9 +152,12 @@ func (r ranking) best() []model.Info {
 		}
 
 		ranks := 2*n + 1
-		if !r.general(m) {
+		switch {
+		case !r.general(m):
+			rank += 3 * ranks
+		case r.expired(m):
 			rank += 2 * ranks
-		} else if r.expired(m) {
+		case r.disputed[m.Model]:
 			rank += ranks
 		}
 		return rank
@@ -166,7 +172,13 @@ func (r ranking) embedder() string {
 		names = nil
 	}
 
-	rank := func(m model.Info) int { return exactIndex(names, m.Model) }
+	rank := func(m model.Info) int {
+		i := exactIndex(names, m.Model)
+		if i > 0 && r.disputed[m.Model] {
+			return len(names) + 1
+		}
+		return i
+	}
 	return nameOfFirst(r.sorted(model.OpEmbed, rank, func(model.Info) bool { return r.listIsOperators() }))
 }
 
@@ -311,6 +323,8 @@ func (r ranking) successors(retired string) (models []model.Info, exchangeable b
 		}
 	}
 
-	unfit := func(m model.Info) bool { return m.Model == retired || !r.general(m) || m.LacksTools() }
+	unfit := func(m model.Info) bool {
+		return m.Model == retired || !r.general(m) || r.disputed[m.Model] || m.LacksTools()
+	}
 	return slices.DeleteFunc(r.best(), unfit), true
 }

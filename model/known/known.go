@@ -3,6 +3,7 @@ package known
 import (
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -16,6 +17,11 @@ import (
 //go:embed models.json
 var list []byte
 
+// disputed has the models about whose prices the two public lists disagree.
+//
+//go:embed disputed.json
+var disputed []byte
+
 // Entry is what the list says about a model.
 type Entry struct {
 	// Capabilities are chat, embed, or none for models that the services offer only in other ways.
@@ -26,16 +32,20 @@ type Entry struct {
 	// Shutdown is the day on which the service retires the model, as YYYY-MM-DD, or "".
 	Shutdown string       `json:"shutdown,omitempty"`
 	Price    *meter.Price `json:"price,omitempty"`
+
+	isDisputed bool
 }
 
 // entries returns the list, by kind/model as written by key. It is decoded when it is first needed.
 var entries = sync.OnceValue(func() map[string]Entry {
 	written := make(map[string]Entry)
-	if err := json.Unmarshal(list, &written); err != nil {
-		panic(fmt.Sprintf("known: models.json: %v", err)) // compiled in, and tested
+	var rates map[string]json.RawMessage
+	if err := errors.Join(json.Unmarshal(list, &written), json.Unmarshal(disputed, &rates)); err != nil {
+		panic(fmt.Sprintf("known: %v", err)) // compiled in, and tested
 	}
 	all := make(map[string]Entry, len(written))
 	for name, e := range written {
+		_, e.isDisputed = rates[name]
 		all[key(name)] = e
 	}
 	return all
@@ -58,6 +68,12 @@ func Price(kind, name string) (meter.Price, bool) {
 		return meter.Price{}, false
 	}
 	return *e.Price, true
+}
+
+// Disputed reports whether the public lists disagree about the price of a model of a backend of this kind.
+func Disputed(kind, name string) bool {
+	e, _ := find(kind, name)
+	return e.isDisputed
 }
 
 // ownKinds are the kinds of servers that people run on their own machines.

@@ -4,7 +4,7 @@ usage: export.py DAY DIRECTORY AGREED DISPUTED
 
 It writes litellm.json and genai.json into DIRECTORY, for the command reduce. AGREED gets the prices on
 which both lists agree on DAY, as genai-prices itself looks them up, for the tests of package known.
-DISPUTED gets the prices on which they disagree, for the tests of package backend.
+DISPUTED gets the prices on which they disagree, so that the node avoids those models.
 """
 
 import dataclasses
