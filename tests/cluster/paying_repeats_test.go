@@ -80,21 +80,28 @@ func (o order) wantPayments(t *testing.T, want int, after string) {
 
 var consoleToken = regexp.MustCompile(`name="token" value="([^"]+)`)
 
-// press sends a form of a run's page. A person who hasn't confirmed has seen a page without a question.
-func (o order) press(t *testing.T, at *harness.Client, runID, button, key string, confirms bool) {
+// press sends a form of a run's page, and reports whether the console has then asked for a confirmation.
+func (w *till) press(t *testing.T, at *harness.Client, runID, button, key string, confirms bool) (asked bool) {
 	browser := at.As("")
 	post := func(path string, values url.Values, headers ...string) harness.Answer {
 		headers = append(headers, "Content-Type", "-", "Content-Type", "application/x-www-form-urlencoded")
 		return browser.Do(t, "POST", "/console/"+path, values.Encode(), headers...)
 	}
-	cookie, _, _ := strings.Cut(post("sign-in", url.Values{"key": {o.Key}}).Header.Get("Set-Cookie"), ";")
+	cookie, _, _ := strings.Cut(post("sign-in", url.Values{"key": {w.Key}}).Header.Get("Set-Cookie"), ";")
 	page := string(browser.Do(t, "GET", "/console/runs/"+runID, nil, "Cookie", cookie).Body)
 
 	values := url.Values{"token": {consoleToken.FindStringSubmatch(page)[1]}, "once": {key}}
-	if confirms && strings.Contains(page, `name="confirmed"`) {
-		values.Set("confirmed", "true")
+	if strings.Contains(page, `name="confirmed"`) {
+		t.Errorf("%s: got a form that is confirmed before the node has refused it", runID)
 	}
-	post("runs/"+runID+"/"+button, values, "Cookie", cookie)
+
+	answer := post("runs/"+runID+"/"+button, values, "Cookie", cookie)
+	asked = strings.Contains(string(answer.Body), `name="confirmed"`)
+	if asked && confirms {
+		values.Set("confirmed", "true")
+		post("runs/"+runID+"/"+button, values, "Cookie", cookie)
+	}
+	return asked
 }
 
 // entrance is a way to ask for a run's work again. key may be "".
@@ -188,6 +195,8 @@ func TestPaying_EveryEntrance(t *testing.T) {
 			o.setBroken(t, false)
 			e.ask(t, o, w.Client, first, "", false)
 			o.wantPayments(t, 1, "a confirmed "+e.name+" that has failed")
+			e.ask(t, o, w.Client, o.attempts(t)[0], "", false)
+			o.wantPayments(t, 1, "an unconfirmed "+e.name+" of that attempt")
 
 			e.ask(t, o, w.Client, first, "", true)
 			o.wantPayments(t, 2, "a confirmed "+e.name)

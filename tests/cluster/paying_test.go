@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -99,18 +98,6 @@ func (w *till) cliAt(t *testing.T, binary, memberURL string, args ...string) har
 	return harness.Command(t, bound, t.TempDir(), env, append([]string{binary}, args...)...)
 }
 
-// asksBeforeRunningAgain reports whether the console's button "Run again" has a question.
-func (w *till) asksBeforeRunningAgain(t *testing.T, runID string) bool {
-	t.Helper()
-	browser := w.As("")
-	signIn := browser.Do(t, "POST", "/console/sign-in", url.Values{"key": {w.Key}}.Encode(),
-		"Content-Type", "-", "Content-Type", "application/x-www-form-urlencoded")
-	cookie, _, _ := strings.Cut(signIn.Header.Get("Set-Cookie"), ";")
-
-	page := string(browser.Want(t, 200, "GET", "/console/runs/"+runID, nil, "Cookie", cookie).Body)
-	return strings.Contains(page, `/again" data-confirm=`)
-}
-
 func payStep(order string) string { return fmt.Sprintf(`/call tool.pay {"order":%q}`, order) }
 
 func clerkStep(text string) string { return fmt.Sprintf(`/call tool.clerk {"text":%q}`, text) }
@@ -156,8 +143,8 @@ func TestPaying_Retries(t *testing.T) {
 		if advisesRepetition || (run.At("run.acted") == true) != paid {
 			t.Errorf("%s: got %s, want acted = %t, and no advice to repeat a payment", a.order, run.Body, paid)
 		}
-		if asks := w.asksBeforeRunningAgain(t, a.runID); asks != paid {
-			t.Errorf("%s: the console asks before Run again: got %t, want %t", a.order, asks, paid)
+		if paid && !w.press(t, w.Client, a.runID, "again", "", false) {
+			t.Errorf("%s: got no question after Run again, want one", a.order)
 		}
 
 		retry := w.cli(t, "runs", "retry", a.runID)

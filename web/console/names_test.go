@@ -32,7 +32,7 @@ func TestNames(t *testing.T) {
 	b.signIn(server.URL, "aos_ann")
 
 	for path, wanted := range map[string][]string{
-		"/runs/run_1": {"work.ann", requester, approver, "sch_alerts", "already retried as run_2"},
+		"/runs/run_1": {"work.ann", requester, approver, "sch_alerts", "Retried by"},
 		"/runs":       {"work.ann", requester},
 		"/calls":      {"work.ann", requester},
 	} {

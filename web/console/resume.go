@@ -23,6 +23,25 @@ func (q *request) resumeRun() error {
 	return q.redirect(ui.Path("runs", made.ID))
 }
 
+// refusedRepeat is a form that the node has refused, because its run may repeat an effect.
+type refusedRepeat struct {
+	Action string
+	Limits map[string]string // by field
+}
+
+// refusedRepeat returns the request's form if only a confirmation is missing, and otherwise nil.
+func (q *request) refusedRepeat() *refusedRepeat {
+	if q.problem == nil || !client.RepeatsEffect(q.problem) {
+		return nil
+	}
+
+	limits := make(map[string]string)
+	for _, field := range []string{"max_steps", "timeout", "max_tokens", "max_cost_usd"} {
+		limits[field] = q.form(field)
+	}
+	return &refusedRepeat{Action: q.r.URL.EscapedPath(), Limits: limits}
+}
+
 // resumeLimits returns the limits that the form sets. The API checks their ranges.
 func (q *request) resumeLimits() (_ *client.RunOptions, err error) {
 	const most = 1e12 // so that conversions don't overflow

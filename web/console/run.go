@@ -24,6 +24,8 @@ type runView struct {
 	Follow string
 	// Earlier and Latest lead to the items before these, and to the end; "" where there are none.
 	Earlier, Latest string
+	// Refused is set if the page asks whether to repeat an effect.
+	Refused *refusedRepeat
 }
 
 // itemsView is the view of the template items, which is also sent to the page by itself.
@@ -102,7 +104,7 @@ func (q *request) showRun() error {
 	if err != nil {
 		return err
 	}
-	v := runView{runHead: *head}
+	v := runView{runHead: *head, Refused: q.refusedRepeat()}
 	before, err := number("before", q.query("before"))
 	if err != nil {
 		return err

@@ -125,7 +125,8 @@ func (c *Commands) evalCreate(tx storage.Tx, a CreateArgs) (created, error) {
 	if err != nil {
 		return created{}, err
 	}
-	if err := a.linkRepeat(tx); err != nil {
+	overrules, err := a.linkRepeat(tx)
+	if err != nil {
 		return created{}, err
 	}
 	turn, err := a.findTurn(tx)
@@ -142,6 +143,7 @@ func (c *Commands) evalCreate(tx storage.Tx, a CreateArgs) (created, error) {
 		return created{}, err
 	}
 	st := a.NewState(tx, tenant, &options)
+	st.RepeatedLater = overrules // a confirmation holds for one attempt
 	if err := st.Append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
 		return created{}, err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -34,9 +33,12 @@ func (s *Service) personOf(ctx context.Context, by *tenancy.Auth, req *run.Reque
 		return "", nil
 	}
 
-	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return feature.PersonalMemory.Require(r) })
-	if fault.Is(err, fault.UnsupportedCapability) {
-		return "", nil
-	}
-	return by.Principal.ID, err
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		isOn, err := feature.PersonalMemory.IsOn(r)
+		if isOn {
+			person = by.Principal.ID
+		}
+		return err
+	})
+	return person, err
 }

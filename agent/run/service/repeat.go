@@ -68,12 +68,14 @@ func (s *Service) checkRepeat(ctx context.Context, a *CreateArgs) error {
 }
 
 // linkRepeat makes the new run the retry of all earlier attempts at its work, if it is admitted.
-func (a *CreateArgs) linkRepeat(tx storage.Tx) error {
+// overrules says that only its confirmation has admitted the run.
+func (a *CreateArgs) linkRepeat(tx storage.Tx) (overrules bool, err error) {
 	p, err := a.admitRepeat(tx, nil)
 	if err != nil {
-		return err
+		return false, err
 	}
 
-	p.Link(tx, a.RunID, a.ConfirmRepeat != nil && *a.ConfirmRepeat)
-	return nil
+	isConfirmed := a.ConfirmRepeat != nil && *a.ConfirmRepeat
+	p.Link(tx, a.RunID, isConfirmed)
+	return isConfirmed && p.Obstacle() != nil, nil
 }

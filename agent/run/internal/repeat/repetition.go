@@ -82,7 +82,7 @@ func OfResume(r storage.Reader, source *state.State, derive DeriveActed) (*Repet
 // addLater adds the attempts that have followed source, beginning with those in runIDs.
 func (p *Repetition) addLater(r storage.Reader, source *state.State, runIDs []string, derive DeriveActed) error {
 	if source.RepeatedLater {
-		p.later = errRepeat(source.RunID, "was already repeated by a run that may have acted")
+		p.later = errRepeat(source.RunID, "shares its work with a run that may have acted")
 	}
 
 	for i := 0; i < len(runIDs); i++ {

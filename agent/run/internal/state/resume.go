@@ -28,7 +28,7 @@ type retries struct {
 	RetriedBy string
 	// InputIndexed says that the run was put into the index of inputs, so that every retry sets RetriedBy.
 	InputIndexed bool
-	// RepeatedLater says that a later run may have acted, although RetriedBy no longer leads to that run.
+	// RepeatedLater says that another attempt may have acted, although RetriedBy doesn't lead to that run.
 	RepeatedLater bool
 }
 
