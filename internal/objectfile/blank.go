@@ -8,9 +8,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// limitName matches the names of prices and limits. It lists them, because a free-form value such as
-// a run's input may have similar names.
+// limitName matches the names of prices, limits and protections. It lists them, because a free-form
+// value such as a run's input may have similar names.
 var limitName = regexp.MustCompile(`^(per_\w+_usd|cap_usd|\w+_usd_per_million|token_budget|tool_calls_per_minute|` +
+	`redact|no_client_tools|require_receipts|files_within_organization|` +
 	`run_retention_ms|keep_last|keep_days|max_(cost_usd|run_cost_usd|(input_|output_)?tokens|tokens_per_request|steps|hops|` +
 	`(concurrent|waiting)_runs|requests_per_minute|per_hour|(memory|file)_bytes|data_classification))$`)
 

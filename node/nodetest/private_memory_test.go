@@ -86,6 +86,12 @@ func TestPrivateMemory_NarrowedGrant(t *testing.T) {
 	s.setScopes(t, offer, "runs:cancel")
 	wantMemory(t, customer, true)
 
+	paused := result(s.GetPeering(t.Context(), offer.PeeringID))(t).Exports
+	paused[0].Scopes = []string{"runs:read"}
+	result(s.PutExports(t.Context(), offer.PeeringID, paused))(t)
+	s.setScopes(t, offer, "runs:cancel") // resuming narrows nothing
+	wantMemory(t, customer, true)
+
 	s.setScopes(t, offer, "runs:cancel", "memory:read")
 	customer.wantAnswer(t, "agt_front", viaClerk(putNote("x")), "lacks the scope memory:write", true)
 

@@ -103,7 +103,9 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	}
 
 	w.reportAddedScopes()
-	w.reportPause()
+	if err := w.reportPause(); err != nil {
+		return done, err
+	}
 	w.listContacts()
 	done.Warnings = slices.Concat(w.change.Warnings, w.change.Notices)
 
@@ -211,6 +213,9 @@ func (c *Commands) withdraw(tx storage.Tx, by tenancy.By, o *registry.Offer) err
 	}
 	w.Prune = true
 	w.Grant.withdraw(o.AgentID)
+	if len(w.Grant.Agents) > 0 { // the agents without an offer may need any of the scopes
+		w.Grant.Scopes = sortedScopes(former.grant.Scopes)
+	}
 	return w.write()
 }
 

@@ -13,9 +13,7 @@ import (
 // contacts returns the sorted contact data in the instructions of agents, by agent. It is called
 // before a command is proposed, because the detectors may differ between releases.
 func (c *Commands) contacts(r storage.Reader, tenantID string, agentIDs []string, planned Planned) (map[string][]string, error) {
-	if err := feature.OfferContacts.Require(r); fault.Is(err, fault.UnsupportedCapability) {
-		return nil, nil
-	} else if err != nil {
+	if isOn, err := feature.OfferContacts.IsOn(r); !isOn {
 		return nil, err
 	}
 

@@ -65,7 +65,9 @@ func (w *grantWriter) review() error {
 		}
 	}
 
-	w.reviewStops()
+	if err := w.reviewStops(); err != nil {
+		return err
+	}
 
 	for _, d := range w.Grant.Offers {
 		if w.former.offerOf(d.AgentID) != nil {

@@ -204,18 +204,16 @@ func (c *Commands) editableGrant(r storage.Reader, s *storedGrant, now time.Time
 		return nil, err
 	}
 
-	derived := s.grant
-	derived.Scopes = registry.OfferScopes()
+	var offers []*registry.Offer
 	for _, defined := range d.Offers {
-		o := s.offerOf(defined.AgentID)
-		needs, err := c.needsOf(r, &derived, o, o.ShareMemory)
-		if err != nil {
-			return nil, err
-		}
-		derived.Scopes = append(derived.Scopes, needs.scopes...)
+		offers = append(offers, s.offerOf(defined.AgentID))
+	}
+	derived, err := c.derivedScopes(r, s.grant, offers)
+	if err != nil {
+		return nil, err
 	}
 
-	if slices.Equal(sortedScopes(derived.Scopes), d.Scopes) {
+	if slices.Equal(sortedScopes(derived), d.Scopes) {
 		d.Scopes = nil
 	}
 	return d, nil

@@ -44,6 +44,19 @@ func (c *Commands) needsOf(r storage.Reader, g *registry.Grant, o *registry.Offe
 	return n, nil
 }
 
+// derivedScopes returns the scopes that follow from the offers of g.
+func (c *Commands) derivedScopes(r storage.Reader, g registry.Grant, offers []*registry.Offer) ([]tenancy.Scope, error) {
+	g.Scopes = registry.OfferScopes()
+	for _, o := range offers {
+		needs, err := c.needsOf(r, &g, o, o.ShareMemory)
+		if err != nil {
+			return nil, err
+		}
+		g.Scopes = append(g.Scopes, needs.scopes...)
+	}
+	return g.Scopes, nil
+}
+
 // missingScopes returns the scopes that g lacks for runs under o. Memory is granted only if the agent
 // uses it now and the offer doesn't include it, so that no later change of an agent or of g shares any.
 func missingScopes(g *registry.Grant, o *registry.Offer, reached *reach.Set, consents bool) []tenancy.Scope {

@@ -2,16 +2,21 @@ package offer
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// Paused reports whether the definition has agents, and scopes that let the buyer run none. Only a
-// change that names the scopes ends a pause.
+// Paused reports whether the definition's scopes keep the buyer from running agents. Only a change
+// that names the scopes ends a pause. A grant without agents that serves another purpose, such as
+// events or memory, isn't paused.
 func (d *GrantDefinition) Paused() bool {
 	scopes := registry.Grant{Scopes: d.Scopes}
-	return d.Scopes != nil && scopes.MissingScope() != "" && len(d.Agents)+len(d.Offers) > 0
+	hasAgents := len(d.Agents)+len(d.Offers) > 0
+	hasOtherPurpose := !hasAgents && len(d.Scopes) > 0 && !slices.Contains(d.Scopes, tenancy.RunsRead)
+	return d.Scopes != nil && scopes.MissingScope() != "" && !hasOtherPurpose
 }
 
 // stopsOf returns the fields of g that refuse every run with a fee, which is in nano-dollars.
@@ -34,7 +39,7 @@ func stopsOf(g *registry.Grant, fee int64) (fields []string) {
 }
 
 // reviewStops warns if the change lifts something that stops the buyer's runs, or pauses the buyer.
-func (w *grantWriter) reviewStops() {
+func (w *grantWriter) reviewStops() error {
 	var fee int64
 	for _, o := range w.former.offers {
 		if !w.next.Allows(o.AgentID) {
@@ -55,17 +60,27 @@ func (w *grantWriter) reviewStops() {
 		}
 
 		hadNoAgents := w.former.grant.Agents != nil && len(w.former.grant.Agents) == 0
-		if hadNoAgents && len(w.Grant.Agents) > 0 {
+		restoresOffers := w.former.set != "" && len(w.offers) > 0 // a set's first apply restores nothing
+		if hadNoAgents && (len(w.Grant.Agents) > 0 || restoresOffers) {
 			w.warn("This lifts a stop: the stored grant has no agents.")
 		}
 	}
-	w.reportPause()
+	return w.reportPause()
 }
 
 // reportPause says that the buyer is paused, and warns if the change pauses the buyer's offers.
-func (w *grantWriter) reportPause() {
+func (w *grantWriter) reportPause() error {
 	if w.next.MissingScope() == "" || len(w.offers)+len(w.next.Agents) == 0 {
-		return
+		return nil
+	}
+
+	needed, err := w.derivedScopes(w.tx, w.next, w.offers)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, scope := range inFormerOrder(slices.Concat(needed, w.next.Scopes), nil) {
+		names = append(names, string(scope))
 	}
 
 	report := w.notice
@@ -73,5 +88,6 @@ func (w *grantWriter) reportPause() {
 		report = w.warn
 	}
 	report("The buyer is paused, because grant.scopes lacks %s. To resume it, name the scopes, as in "+
-		"'agentos grants put --scopes runs:create,runs:read,runs:cancel,tools:invoke'.", w.next.MissingScope())
+		"'agentos grants put --scopes %s'.", w.next.MissingScope(), strings.Join(names, ","))
+	return nil
 }

@@ -89,6 +89,14 @@ func (r *Route) Definition() *Definition {
 	return d
 }
 
+// HasPeer reports whether the route has a target other than the local one.
+func (r *Route) HasPeer() bool {
+	return slices.ContainsFunc(r.Targets, func(t Target) bool { return !t.Local })
+}
+
+// LostItsPeers reports whether the route is local, but still has a setting that comes with a first peer.
+func (r *Route) LostItsPeers() bool { return !r.HasPeer() && (r.AdoptTimeout || r.RestoreValues) }
+
 func shown[T comparable](value T, alsoOff bool) *T {
 	var off T
 	if value == off && !alsoOff {

@@ -117,6 +117,12 @@ func compareGrants(former, g Grant) grantChange {
 		return grantChange{replaced: true, narrowed: true}
 	}
 
+	// A pause removes scopes only to stop the runs, and resuming gives them back.
+	wasRunnable, isRunnable := former.MissingScope() == "", g.MissingScope() == ""
+	if wasRunnable != isRunnable {
+		return grantChange{}
+	}
+
 	had := func(s tenancy.Scope) bool { return slices.Contains(former.Scopes, s) }
 	has := func(s tenancy.Scope) bool { return slices.Contains(g.Scopes, s) }
 	changed := func(s tenancy.Scope) bool { return had(s) != has(s) }
@@ -124,7 +130,7 @@ func compareGrants(former, g Grant) grantChange {
 	memory := []tenancy.Scope{tenancy.MemoryRead, tenancy.MemoryWrite}
 
 	return grantChange{
-		narrowed:      slices.ContainsFunc(OfferScopes(), changed),
+		narrowed:      isRunnable && slices.ContainsFunc(OfferScopes(), changed),
 		memoryChosen:  slices.ContainsFunc(memory, changed),
 		memoryRemoved: slices.ContainsFunc(memory, removed),
 		allMemory:     has(tenancy.MemoryRead) && has(tenancy.MemoryWrite),

@@ -55,6 +55,61 @@ func (s *salesFiles) keepStops(t *testing.T) {
 	mentions(t, s.run(t, 0, strictJob), "The buyer is paused")
 }
 
+// keepMemoryOverPause resumes a buyer with the command that the notice prints.
+func (s *salesFiles) keepMemoryOverPause(t *testing.T) {
+	const agent = "agent: {agent_id: agt_notes, tool_ids: [tool.kv.get, tool.kv.put], memory_owner: %s}"
+	const basic = "runs:create,runs:read,runs:cancel,tools:invoke"
+
+	for _, row := range []struct{ owner, consent, scopes string }{
+		{"partner", "", basic},
+		{"agent", ", shared_namespaces: [kv.agent.agt_notes]", basic + ",memory:read,memory:write"},
+	} {
+		s.writeFile(t, "agent.yaml", fmt.Sprintf(agent, row.owner))
+		s.define(t, "offers: [{agent_id: agt_notes, terms: {}"+row.consent+"}]")
+		s.run(t, 0, "apply")
+
+		s.administer(t, "grants put %s --scopes runs:read", s.id())
+		mentions(t, s.run(t, 0, strictJob), "--scopes "+row.scopes+"'")
+		s.administer(t, "grants put %s --scopes %s", s.id(), row.scopes)
+
+		s.run(t, 0, "diff --exit-code")
+	}
+}
+
+// withdrawOnlyOffer checks what outlasts the last offer of a grant.
+func (s *salesFiles) withdrawOnlyOffer(t *testing.T) {
+	const offers = "offers: [{agent_id: agt_x, terms: {per_run_usd: 0.02}}]"
+	withdraw := func() {
+		offerID := s.seller.Want(t, 200, "GET", "/v1/federation/offers", nil).Str("offers.0.offer_id")
+		succeed(t, s.seller.Root, "DELETE", "/v1/federation/offers/"+offerID, nil)
+	}
+	wantScopes := func(want string) {
+		t.Helper()
+		if got := fmt.Sprint(s.job.Want(t, 200, "GET", s.path(), nil).At("grant.scopes")); got != want {
+			t.Errorf("got the scopes %s, want %s", got, want)
+		}
+	}
+
+	s.define(t, offers)
+	s.run(t, 0, strictJob)
+	withdraw()
+	mentions(t, s.run(t, 2, strictJob), "the stored grant has no agents")
+
+	s.run(t, 0, "apply")
+	s.administer(t, "grants put %s --scopes runs:read", s.id())
+	withdraw()
+	s.administer(t, "offers put agt_x --to %s --per-run 0.02", s.id())
+	wantScopes("[runs:read]")
+
+	// An agent without an offer keeps the memory scopes.
+	s.writeFile(t, "agent.yaml", "agent: {agent_id: agt_notes, tool_ids: [tool.kv.get, tool.kv.put], memory_owner: agent}")
+	s.define(t, "scopes: [runs:create, runs:read, runs:cancel, tools:invoke, memory:read, memory:write], agents: [agt_y], "+
+		"offers: [{agent_id: agt_notes, terms: {}, shared_namespaces: [kv.agent.agt_notes]}]")
+	s.run(t, 0, "apply --prune --yes-really")
+	withdraw()
+	wantScopes("[memory:read memory:write runs:cancel runs:create runs:read tools:invoke]")
+}
+
 // keepInactiveAgent is keepStops for an agent.
 func (s *salesFiles) keepInactiveAgent(t *testing.T) {
 	s.seller.Want(t, 200, "PUT", "/v1/agents/agt_x", harness.JSON(`{"agent":{"status":"inactive"}}`))
@@ -86,6 +141,7 @@ func (s *salesFiles) refuseBlanks(t *testing.T) {
 		{grant + "offers: [{agent_id: agt_x, terms: {}, announced: {from: 2099-03-01, terms: {per_run_usd: null}}}]}", "announced.terms.per_run_usd"},
 		{grant + "quotas: {budget: }}", "budget must not be blank"},
 		{grant + "quotas: {max_concurrent_runs: }}", "max_concurrent_runs must not be blank"},
+		{"route: {route_id: rte_x, targets: [{organization: acme}], redact: }", "redact must not be blank"},
 		{"agent: {agent_id: agt_x, run_defaults: {max_cost_usd: }}", "max_cost_usd must not be blank"},
 		{"tool: {tool_id: tool.far, kind: a2a, config: {per_call_usd: null}}", "per_call_usd must be an amount"},
 	} {

@@ -111,6 +111,8 @@ func TestGrantFiles(t *testing.T) {
 		{"old files", (*salesFiles).warnOfOldFiles},
 		{"paused buyer", (*salesFiles).keepPriceOfPausedBuyer},
 		{"stops", (*salesFiles).keepStops},
+		{"pause and memory", (*salesFiles).keepMemoryOverPause},
+		{"withdrawal", (*salesFiles).withdrawOnlyOffer},
 		{"inactive agent", (*salesFiles).keepInactiveAgent},
 		{"blanks", (*salesFiles).refuseBlanks},
 		{"contacts", (*salesFiles).reviewContacts},

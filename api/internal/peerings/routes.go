@@ -87,6 +87,9 @@ func (h Handler) routePlanner() *request.PutPlanner[placement.Definition, shownR
 			}
 
 			before, err = request.StoredOrNil(h.Call, d.ID, h.getRoute)
+			if before != nil && before.stored.LostItsPeers() && route.HasPeer() {
+				h.BodyWarnings = append(h.BodyWarnings, "This lifts a stop: the stored route's peers were removed.")
+			}
 			return before, showRoute(route), err
 		},
 	}

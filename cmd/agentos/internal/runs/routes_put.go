@@ -88,7 +88,7 @@ func routeEditCommand(a *cli.App, creates bool, cmd *cobra.Command) *cobra.Comma
 	}
 
 	cmd.RunE = a.Connected(cli.RoleTenantAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
-		former, put, err := editRoute(cmd.Context(), c, args[0], change, creates)
+		former, put, err := editRoute(cmd, c, args[0], change, creates)
 		if err != nil {
 			return err
 		}
@@ -104,8 +104,9 @@ func routeEditCommand(a *cli.App, creates bool, cmd *cobra.Command) *cobra.Comma
 
 // editRoute applies a change, and returns the route before and after it. former is empty for a new route.
 func editRoute(
-	ctx context.Context, c *cli.Conn, routeID string, change *routeedit.Change, creates bool,
+	cmd *cobra.Command, c *cli.Conn, routeID string, change *routeedit.Change, creates bool,
 ) (former, put *client.Route, err error) {
+	ctx := cmd.Context()
 	nodes, err := knownNodes(ctx, c, change)
 	if err != nil {
 		return nil, nil, err
@@ -124,6 +125,9 @@ func editRoute(
 			return nil, missing
 		case isNew && len(change.Targets) == 0:
 			return nil, cli.WithHint(missing, "a new route requires --to or --file")
+		}
+		if err := cli.RefuseEmpty(cmd, "max-class"); err != nil && isNew {
+			return nil, err
 		}
 
 		former = cmp.Or(stored, new(client.Route))
