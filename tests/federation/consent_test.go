@@ -181,7 +181,7 @@ func checksMemoryAtUse(t *testing.T, p *providers) {
 	p.sell(t, "initech", agentID, tools+`,"memory_owner":"partner"`, dime)
 	p.use(t, "initech", agentID, "")
 	seller.Want(t, 200, "PUT", "/v1/agents/"+agentID, harness.JSON(`{"agent":{%s}}`, tools))
-	await(t, seller.Client, seller.Ask(t, agentID, `/call tool.kv.put {"key":"margin","value":"74 percent"}`), status("completed"))
+	seller.Want(t, 201, "PUT", "/v1/memory/kv/margin", `{"value":"74 percent"}`)
 	lacksAll(t, string(p.ended(t, agentID, get).Body), "74 percent")
 	p.sell(t, "initech", agentID, tools, `"share_memory":true`)
 	mentions(t, p.ended(t, agentID, get).Str("run.output.text"), "74 percent")
