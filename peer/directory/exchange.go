@@ -268,7 +268,8 @@ var errRejected = errors.New("directory: the peer doesn't accept this node's cer
 // isRejection reports whether a poll has failed because the peer refuses this node, on a new connection or an open one.
 func isRejection(err error) bool {
 	path, unconnected := errors.AsType[*carrier.Error](err)
-	return errors.Is(err, errRejected) || unconnected && path.Failed().Remedy == carrier.RefusedRemedy
+	inHandshake := unconnected && path.Failed().Remedy == carrier.RefusedRemedy
+	return inHandshake || errors.Is(err, errRejected)
 }
 
 // PingResult is the result of Ping.

@@ -245,7 +245,8 @@ func (d *decision) placed() *run.Placed {
 		// Any node of a cluster will do, so each cluster is asked only once, at its best node. This also
 		// applies to this cluster: the run returns to it if none of the targets before it takes the run.
 		at := cluster{o.target.PeeringID, o.target.ClusterID}
-		listed := o.ok || d.in.Asked.Held && o.led
+		mayBeRepaired := d.in.Asked.Held && o.led
+		listed := o.ok || mayBeRepaired
 		if !listed || p.Local || seen[at] {
 			continue
 		}

@@ -1,8 +1,8 @@
 package placement
 
 import (
-	"time"
 	"context"
+	"time"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/peer/registry"

@@ -203,7 +203,7 @@ func (s *shop) checkBurst(t *testing.T) {
 		runs = append(runs, s.buyer.Ask(t, "agt_s", callHidden))
 	}
 	for i := 0; i < len(runs) && !t.Failed(); i++ {
-		eventuallySays(t, "schema", func() string { return string(s.seller.Want(t, 404, "GET", "/v1/runs/"+runs[i], nil).Body) })
+		eventuallySays(t, "invalid_request", func() string { return string(s.seller.Want(t, 404, "GET", "/v1/runs/"+runs[i], nil).Body) })
 	}
 	got := printed(t, s.globex.Nodes[0], s.seller.Key, "audit list --action http.post --output json")()
 	if mentions(t, got, runs[0]); strings.Contains(got, "private-input") {

@@ -117,7 +117,7 @@ func (w *verdictWorld) removesFormerPeer(t *testing.T) {
 // grantsMissingAgent has a new grant name an agent that the peer lacks.
 func (w *verdictWorld) grantsMissingAgent(t *testing.T) {
 	atGlobex := func(line string) string { return outputAt(t, w.globex.Cluster, w.globex.tenant.Root.Key, line) }
-	atGlobex("grants put acme/" + w.buyer.ID + " --tenant " + w.globex.tenant.ID + " --agents agt_x,agt_gone")
+	atGlobex("grants put hub/" + w.buyer.ID + " --tenant " + w.globex.tenant.ID + " --agents agt_x,agt_gone")
 	w.command(t, "routes put rte_gone --agent agt_gone --to globex")
 
 	w.awaitOutput(t, "routes get rte_gone", "globex agent_missing")
@@ -131,7 +131,7 @@ func (w *verdictWorld) grantsMissingAgent(t *testing.T) {
 }
 
 func (w *verdictWorld) showsBuyer(t *testing.T) {
-	got := squeezed(outputAt(t, w.globex.Cluster, w.globex.tenant.Root.Key, "peers get acme"))
+	got := squeezed(outputAt(t, w.globex.Cluster, w.globex.tenant.Root.Key, "peers get hub"))
 	mentions(t, got, "reachable yes", "buys agt_x")
 	lacks(t, got, "usable no")
 }

@@ -149,7 +149,7 @@ func obstacles() map[string]obstacle {
 		"schema_changed": {
 			cause:  func(s *verdictScene) { s.setOutputSchema([]byte(`{"type":"object","required":["total"]}`)) },
 			repair: func(s *verdictScene) { s.setOutputSchema(nil) },
-			meets:  "schema_changed", remedy: acceptPrice, scope: ofTenant, lasts: true,
+			meets:  "schema_changed", remedy: acceptPrice, lasts: true,
 		},
 		"offer_withdrawn": {
 			cause:  func(s *verdictScene) { s.setAgentStatus("inactive") },

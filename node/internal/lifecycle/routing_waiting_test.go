@@ -55,7 +55,7 @@ func TestVerdict_WaitingRunFollows(t *testing.T) {
 				runID := s.waitBehind(o)
 				received := s.received()
 
-				<-time.After(time.Minute)
+				<-time.After(2 * verdictWithin)
 				if got := s.get(runID); got.StartedAt != nil || got.Final() {
 					t.Fatalf("with the obstacle: got %s, want a run that waits", toJSON(got))
 				}
