@@ -3,6 +3,7 @@ package inbound
 import (
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -14,7 +15,7 @@ import (
 // admission is what binds a peer's run that is about to be accepted.
 type admission struct {
 	state.Account
-	counter state.Counter
+	counter allowance.Counter
 	spend   *quota.GrantSpend // nil if the grant has no budget
 }
 
@@ -22,14 +23,14 @@ type admission struct {
 // agent's. It sets them in options, and refuses the run if the grant's budget has no room for it. The
 // result is nil for a run without limits. It writes nothing.
 func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *run.RunOptions) (*admission, error) {
-	asked, host := state.LimitOf(&in.Create.Options), state.LimitOf(options)
-	if asked != state.NoLimit() { // it has hidden the agent's defaults
+	asked, host := allowance.LimitOf(&in.Create.Options), allowance.LimitOf(options)
+	if asked != allowance.NoLimit() { // it has hidden the agent's defaults
 		var err error
 		if host, err = c.runs.AgentLimit(tx, in.Create); err != nil {
 			return nil, err
 		}
 	}
-	ad := &admission{counter: state.Counter{Limit: asked, Inbound: true}}
+	ad := &admission{counter: allowance.Counter{Limit: asked, Inbound: true}}
 	if in.Budget != nil {
 		var err error
 		if ad.spend, err = quota.ReadGrantSpend(tx, in.Create.TenantID, in.Origin.PeeringID, in.Origin.TenantID, tx.Now()); err != nil {
@@ -37,39 +38,39 @@ func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *run.RunOptio
 		}
 	}
 	lowersCap := in.Budget != nil && in.Budget.LowersCap()
-	if granted := in.grantedCost(ad.spend, lowersCap); granted < asked[state.Cost] {
-		ad.counter.Limit[state.Cost], ad.counter.Source[state.Cost] = granted, state.ByGrant
+	if granted := in.grantedCost(ad.spend, lowersCap); granted < asked[allowance.Cost] {
+		ad.counter.Limit[allowance.Cost], ad.counter.Source[allowance.Cost] = granted, allowance.ByGrant
 	}
 	if in.Terms.Priced() {
-		ad.Sale = &state.Sale{Terms: *in.Terms, LimitNUSD: int64(in.Terms.Cap), Source: state.ByOffer, Buyer: in.Origin.TrustDomain}
-		if limit := ad.counter.Limit[state.Cost]; limit < ad.Sale.LimitNUSD {
-			ad.Sale.LimitNUSD, ad.Sale.Source = limit, ad.counter.Source[state.Cost]
+		ad.Sale = &state.Sale{Terms: *in.Terms, LimitNUSD: int64(in.Terms.Cap), Source: allowance.ByOffer, Buyer: in.Origin.TrustDomain}
+		if limit := ad.counter.Limit[allowance.Cost]; limit < ad.Sale.LimitNUSD {
+			ad.Sale.LimitNUSD, ad.Sale.Source = limit, ad.counter.Source[allowance.Cost]
 		}
 		if fee := int64(in.Terms.Fee); ad.Sale.LimitNUSD < fee {
-			return nil, ad.Sale.Counter(0).Exceeded(state.Cost, "the price of "+state.Cost.Format(fee)+" per run")
+			return nil, ad.Sale.Counter(0).Exceeded(allowance.Cost, "the price of "+allowance.Cost.Format(fee)+" per run")
 		}
-		ad.counter.Limit[state.Cost] = state.Unlimited
+		ad.counter.Limit[allowance.Cost] = allowance.Unlimited
 	}
-	ad.counter.Lower(host, state.ByHost)
+	ad.counter.Lower(host, allowance.ByHost)
 	limit := ad.counter.Limit
 	var err error
 	if ad.Sale != nil {
-		limit[state.Cost], ad.Sale.Settlement = ad.Sale.LimitNUSD, in.Settlement
+		limit[allowance.Cost], ad.Sale.Settlement = ad.Sale.LimitNUSD, in.Settlement
 		ad.Sale.BuyerFaults = in.BuyerFaults
 		ad.Sale.DefaultDeadline = in.DefaultDeadline
 		if ad.Sale.Causes, err = c.buyersLimits(tx, in, options, ad); err != nil {
 			return nil, err
 		}
 	}
-	if limit == state.NoLimit() {
+	if limit == allowance.NoLimit() {
 		return nil, nil
 	}
 	options.MaxTokens, options.MaxCostUSD = limit.Options()
 	if in.Budget == nil {
 		return ad, nil
 	}
-	ad.Grant = &state.GrantHold{PeeringID: in.Origin.PeeringID, TenantID: in.Origin.TenantID, CostNUSD: limit[state.Cost]}
-	return ad, in.checkBudget(ad.spend, limit[state.Cost])
+	ad.Grant = &allowance.GrantHold{PeeringID: in.Origin.PeeringID, TenantID: in.Origin.TenantID, CostNUSD: limit[allowance.Cost]}
+	return ad, in.checkBudget(ad.spend, limit[allowance.Cost])
 }
 
 // checkBudget returns the grant's refusal of a run with this limit, or nil.
@@ -89,7 +90,7 @@ func (in *Inbound) checkBudget(spend *quota.GrantSpend, limit int64) error {
 
 // grantedCost returns what the grant lets the run cost. spend is nil if it has no budget.
 func (in *Inbound) grantedCost(spend *quota.GrantSpend, lowersCap bool) int64 {
-	granted := int64(state.Unlimited)
+	granted := int64(allowance.Unlimited)
 	if in.MaxRunCostUSD != nil {
 		granted = quota.NUSD(*in.MaxRunCostUSD)
 	}
@@ -112,7 +113,7 @@ func (in *Inbound) grantedCost(spend *quota.GrantSpend, lowersCap bool) int64 {
 // terms returns the terms that the run's origin is told. If the grant allows less than the offer's
 // cap, that is their cap: the origin could not compute the same charge otherwise.
 func (ad *admission) terms(offered *negotiation.Terms) *negotiation.Terms {
-	if ad == nil || ad.Sale == nil || ad.Sale.Source != state.ByGrant {
+	if ad == nil || ad.Sale == nil || ad.Sale.Source != allowance.ByGrant {
 		return offered
 	}
 	limited := *offered
@@ -135,7 +136,7 @@ func (ad *admission) open(tx storage.Tx, st *state.State) error {
 		}
 		free.Settle(tx, ad.Grant.Made, 0, 1)
 	}
-	if ad.counter.Limit == state.NoLimit() {
+	if ad.counter.Limit == allowance.NoLimit() {
 		return st.SaveAccount(tx, &ad.Account)
 	}
 	return st.AddCounter(tx, &ad.Account, &ad.counter)
@@ -158,8 +159,8 @@ func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *run.RunO
 		Steps:  binds(run.GivenSteps, int64(options.MaxSteps), int64(asked.Options.MaxSteps), int64(own.MaxSteps)),
 		Time:   originsTime && !in.DefaultDeadline,
 		Wait:   binds(run.GivenWait, options.MaxWaitMS, asked.Options.MaxWaitMS, own.MaxWaitMS),
-		Tokens: ad.counter.Limit[state.Tokens] != state.Unlimited && ad.counter.Source[state.Tokens] == state.ByRequest,
-		Cost:   ad.Sale.Source == state.ByRequest,
+		Tokens: ad.counter.Limit[allowance.Tokens] != allowance.Unlimited && ad.counter.Source[allowance.Tokens] == allowance.ByRequest,
+		Cost:   ad.Sale.Source == allowance.ByRequest,
 		Schema: !fixedSchema && state.JSONMember(state.JSONMember(asked.Record, "request"), "output_schema") != nil,
 
 		Approvals: in.MayApprove, Streamed: in.Offer != nil && in.Offer.Stream,

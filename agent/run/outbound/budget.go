@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
@@ -19,7 +20,7 @@ import (
 func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, t *run.Target, offerID string) error {
 	reserve := func() (err error) {
 		s.Reservation, err = st.ReservePrice(tx, quota.Reservation{
-			ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[state.Cost],
+			ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[allowance.Cost],
 			Expires: latestEnd(st, t).Add(service.ReservationGrace), Model: quota.PeerModels + t.Organization,
 		})
 		return err
@@ -34,14 +35,14 @@ func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, t *run.Target,
 	if err != nil {
 		return err
 	}
-	if lowered := negotiation.LowerCap(s.Terms, s.Limit[state.Cost], left.Cap); lowered < s.Limit[state.Cost] {
-		s.Limit[state.Cost] = lowered
+	if lowered := negotiation.LowerCap(s.Terms, s.Limit[allowance.Cost], left.Cap); lowered < s.Limit[allowance.Cost] {
+		s.Limit[allowance.Cost] = lowered
 		refusal = reserve()
 	}
 
 	lowerCapFits := left.Cost.Unspent >= negotiation.LeastCap(s.Terms) && left.UnspentTokens > 0
 	if fault.Is(refusal, fault.QuotaExceeded) && lowerCapFits {
-		return errCapTooHigh(*fault.Of(refusal), s.Limit[state.Cost])
+		return errCapTooHigh(*fault.Of(refusal), s.Limit[allowance.Cost])
 	}
 	return refusal
 }

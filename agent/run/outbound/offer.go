@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/internal/trail"
 	"github.com/nexixai/agentos/agent/run/placeholder"
@@ -268,7 +269,7 @@ func (c *Commands) executeHere(tx storage.Tx, st *state.State, f *run.Forwarding
 	if err != nil {
 		return err
 	}
-	limit := state.LimitOf(&options)
+	limit := allowance.LimitOf(&options)
 	if rec.Replaces != "" { // it has only the time that was left
 		options.TimeoutMS = min(options.TimeoutMS, rec.Options.TimeoutMS)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -174,8 +175,8 @@ func inheritRemainder(tx storage.Tx, st *state.State, lost *state.State, o *run.
 	above := new(state.Account)
 	for i, c := range counters {
 		left := c.Limit
-		for u := range state.Cost + 1 {
-			if c.Limit[u] == state.Unlimited {
+		for u := range allowance.Cost + 1 {
+			if c.Limit[u] == allowance.Unlimited {
 				continue
 			}
 			if left[u] = c.Left(u); left[u] == 0 && c.Spent[u] > 0 {
@@ -193,7 +194,7 @@ func inheritRemainder(tx storage.Tx, st *state.State, lost *state.State, o *run.
 			return err
 		}
 	}
-	if err := st.AddLimit(tx, state.LimitOf(o)); err != nil {
+	if err := st.AddLimit(tx, allowance.LimitOf(o)); err != nil {
 		return err
 	}
 	for i := range targets {
@@ -206,7 +207,7 @@ func inheritRemainder(tx storage.Tx, st *state.State, lost *state.State, o *run.
 
 // couldAfford reports whether the counters and the tenant's budget have room for the price of another
 // run like st at t. It reserves nothing.
-func couldAfford(tx storage.Tx, st *state.State, counters []*state.Counter, shares []state.Share, t *run.Target) (bool, error) {
+func couldAfford(tx storage.Tx, st *state.State, counters []*allowance.Counter, shares []state.Share, t *run.Target) (bool, error) {
 	if !t.Terms.Priced() {
 		return true, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -132,8 +133,8 @@ type Forward struct {
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
 
-	slice   *state.Amount   // the limits that the run is sent with, or nil
-	history []model.Message // of which Input has as much as fits
+	slice   *allowance.Amount // the limits that the run is sent with, or nil
+	history []model.Message   // of which Input has as much as fits
 
 	deadlineRule deadlineRule // set while the run is offered
 }

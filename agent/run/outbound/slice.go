@@ -2,6 +2,7 @@ package outbound
 
 import (
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
@@ -35,7 +36,7 @@ func reserveSlice(tx storage.Tx, st *state.State, t *run.Target, offerID string)
 				return err
 			}
 		}
-		return state.CheckFree(counters, heldBy(a.Slice))
+		return allowance.CheckFree(counters, heldBy(a.Slice))
 	})
 	if err != nil {
 		return err
@@ -48,9 +49,9 @@ func reserveSlice(tx storage.Tx, st *state.State, t *run.Target, offerID string)
 }
 
 // heldBy returns what a slice reserves in the counters of its run.
-func heldBy(s *state.Slice) (held state.Amount) {
+func heldBy(s *state.Slice) (held allowance.Amount) {
 	for u, limit := range s.Limit {
-		if limit != state.Unlimited {
+		if limit != allowance.Unlimited {
 			held[u] = limit
 		}
 	}
@@ -59,18 +60,18 @@ func heldBy(s *state.Slice) (held state.Amount) {
 
 // newSlice returns the slice of a run: the offer's cap, or else an equal share, and never more than
 // is left. It may be more than is free.
-func newSlice(shares []state.Share, counters []*state.Counter, terms *negotiation.Terms) (*state.Slice, error) {
-	s := &state.Slice{Limit: state.NoLimit()}
+func newSlice(shares []state.Share, counters []*allowance.Counter, terms *negotiation.Terms) (*state.Slice, error) {
+	s := &state.Slice{Limit: allowance.NoLimit()}
 	if terms.Priced() {
-		s.Terms, s.Limit[state.Cost] = terms, int64(terms.Cap)
+		s.Terms, s.Limit[allowance.Cost] = terms, int64(terms.Cap)
 	}
 	for i, c := range counters {
-		for u := range state.Cost + 1 {
+		for u := range allowance.Cost + 1 {
 			switch left, equal := c.Left(u), c.Left(u)/shares[i].Ways; {
-			case c.Limit[u] == state.Unlimited:
-			case u == state.Cost && s.Terms != nil && left < int64(terms.Fee):
-				return nil, c.Exceeded(u, "the price of "+state.Cost.Format(int64(terms.Fee))+" per run")
-			case u == state.Cost && s.Terms != nil:
+			case c.Limit[u] == allowance.Unlimited:
+			case u == allowance.Cost && s.Terms != nil && left < int64(terms.Fee):
+				return nil, c.Exceeded(u, "the price of "+allowance.Cost.Format(int64(terms.Fee))+" per run")
+			case u == allowance.Cost && s.Terms != nil:
 				s.Limit[u] = min(s.Limit[u], left)
 			default: // half a share now is better than waiting for a sibling, which may take days
 				s.Limit[u] = min(s.Limit[u], equal, max(c.Free(u), equal/2))
@@ -109,7 +110,7 @@ func releaseSlice(tx storage.Tx, st *state.State) error {
 		}
 	}
 	a.Slice, st.Charged = nil, false
-	return st.Settle(tx, a, state.Amount{})
+	return st.Settle(tx, a, allowance.Amount{})
 }
 
 // enforceSlice cancels an unfinished run whose executor has reported more than its slice.
@@ -121,11 +122,11 @@ func enforceSlice(tx storage.Tx, st *state.State) error {
 	if err != nil || a.Slice == nil {
 		return err
 	}
-	s, reported := a.Slice, state.AmountOf(st.Spend())
+	s, reported := a.Slice, allowance.AmountOf(st.Spend())
 	if s.Terms != nil {
-		reported[state.Cost] = int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, true))
+		reported[allowance.Cost] = int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, true))
 	}
-	if reported[state.Tokens] <= s.Limit[state.Tokens] && reported[state.Cost] <= s.Limit[state.Cost] {
+	if reported[allowance.Tokens] <= s.Limit[allowance.Tokens] && reported[allowance.Cost] <= s.Limit[allowance.Cost] {
 		return nil
 	}
 	// A peer has the run, so this appends no event.
@@ -133,14 +134,14 @@ func enforceSlice(tx storage.Tx, st *state.State) error {
 }
 
 // sliceLimit returns the limits with which the run is sent to its executor, or nil.
-func sliceLimit(r storage.Reader, st *state.State) (*state.Amount, error) {
+func sliceLimit(r storage.Reader, st *state.State) (*allowance.Amount, error) {
 	a, err := st.ReadAccount(r)
 	if err != nil || a.Slice == nil {
 		return nil, err
 	}
 	limit := a.Slice.Limit
-	if t := a.Slice.Terms; t != nil && limit[state.Cost] >= int64(t.Cap) { // the terms say so
-		limit[state.Cost] = state.Unlimited
+	if t := a.Slice.Terms; t != nil && limit[allowance.Cost] >= int64(t.Cap) { // the terms say so
+		limit[allowance.Cost] = allowance.Unlimited
 	}
 	return &limit, nil
 }

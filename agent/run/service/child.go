@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/feature"
@@ -193,7 +194,7 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state.State, callID string,
 	if err := st.Append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
 		return err
 	}
-	if err := st.InheritLimits(tx, parent, a.Together, state.LimitOf(&options)); err != nil {
+	if err := st.InheritLimits(tx, parent, a.Together, allowance.LimitOf(&options)); err != nil {
 		return err
 	}
 	err = a.Write(tx, st, &options, c.peer)

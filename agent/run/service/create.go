@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
@@ -235,8 +236,8 @@ func (s *Service) checkInput(ctx context.Context, a *CreateArgs, in *run.Input, 
 const runLimits = "run_limits"
 
 // AgentLimit returns the limits in the defaults of a run's agent, whatever the run's own are.
-func (c *Commands) AgentLimit(r storage.Reader, a CreateArgs) (state.Amount, error) {
+func (c *Commands) AgentLimit(r storage.Reader, a CreateArgs) (allowance.Amount, error) {
 	a.Options.MaxTokens, a.Options.MaxCostUSD = nil, nil
 	defaults, err := c.Admit(r, &a)
-	return state.LimitOf(&defaults), err
+	return allowance.LimitOf(&defaults), err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/byprincipal"
 	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -156,7 +157,7 @@ func (c *Commands) evalCreate(tx storage.Tx, a CreateArgs) (created, error) {
 	if err := st.KeepFiles(tx, a.Files); err != nil {
 		return created{}, err
 	}
-	if err := st.AddLimit(tx, state.LimitOf(&options)); err != nil {
+	if err := st.AddLimit(tx, allowance.LimitOf(&options)); err != nil {
 		return created{}, err
 	}
 	if err := turn.join(tx, &a, st); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
@@ -149,7 +150,7 @@ func (a *CreateArgs) features(req *run.Request) (names []string) {
 	if len(a.Files) > 0 {
 		names = append(names, inputFiles)
 	}
-	if a.Limited || state.LimitOf(&req.Options) != state.NoLimit() {
+	if a.Limited || allowance.LimitOf(&req.Options) != allowance.NoLimit() {
 		names = append(names, runLimits)
 	}
 	if len(req.Tooling.RequireApproval) > 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -113,12 +114,12 @@ func (s *Service) Limits(ctx context.Context, l run.Lease, after uint64) (*model
 }
 
 // counterAllowances returns what remains of the counter's limits for one of so many runs.
-func counterAllowances(c *state.Counter, ways int64) (list []model.Allowance) {
-	for u := range state.Cost + 1 {
-		if c.Limit[u] != state.Unlimited {
+func counterAllowances(c *allowance.Counter, ways int64) (list []model.Allowance) {
+	for u := range allowance.Cost + 1 {
+		if c.Limit[u] != allowance.Unlimited {
 			list = append(list, model.Allowance{
 				Left: c.Left(u), Free: c.Free(u), Share: c.Left(u) / ways, Exceeded: c.Exceeded(u, nextModelCall),
-				Measure: func(call model.Usage) int64 { return state.Amount{call.TotalTokens, call.CostNUSD}[u] },
+				Measure: func(call model.Usage) int64 { return allowance.Amount{call.TotalTokens, call.CostNUSD}[u] },
 			})
 		}
 	}
@@ -138,8 +139,8 @@ func reserveCall(tx storage.Tx, st *state.State, r *quota.Reservation) error {
 	if err != nil || len(counters) == 0 {
 		return err
 	}
-	need := state.Amount{max(r.Tokens, r.MaxTokens), max(r.CostNUSD, r.MaxCostNUSD)}
-	if err := state.CheckFree(counters, need); err != nil {
+	need := allowance.Amount{max(r.Tokens, r.MaxTokens), max(r.CostNUSD, r.MaxCostNUSD)}
+	if err := allowance.CheckFree(counters, need); err != nil {
 		return err
 	}
 	return st.Reserve(tx, a, counters, need)
@@ -152,7 +153,7 @@ func saleAllowance(s *state.Sale, input, output int64) model.Allowance {
 	charge := int64(uncapped.Charge(input, output, true))
 	c := s.Counter(charge)
 	return model.Allowance{
-		Left: c.Left(state.Cost), Free: c.Left(state.Cost), Share: c.Left(state.Cost), Exceeded: c.Exceeded(state.Cost, nextModelCall),
+		Left: c.Left(allowance.Cost), Free: c.Left(allowance.Cost), Share: c.Left(allowance.Cost), Exceeded: c.Exceeded(allowance.Cost, nextModelCall),
 		Measure: func(call model.Usage) int64 {
 			return int64(uncapped.Charge(input+call.InputTokens, output+call.OutputTokens, true)) - charge
 		},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/partnerturn"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
@@ -191,13 +192,13 @@ func reserveCharge(tx storage.Tx, st *state.State, charge *Charge) error {
 	if err != nil {
 		return err
 	}
-	need := state.Amount{state.Cost: charge.CostNUSD}
+	need := allowance.Amount{allowance.Cost: charge.CostNUSD}
 	for _, c := range counters {
-		if c.Limit[state.Cost] != state.Unlimited && need[state.Cost] > c.Left(state.Cost) {
-			return c.Exceeded(state.Cost, "the price of the next tool call")
+		if c.Limit[allowance.Cost] != allowance.Unlimited && need[allowance.Cost] > c.Left(allowance.Cost) {
+			return c.Exceeded(allowance.Cost, "the price of the next tool call")
 		}
 	}
-	if err := state.CheckFree(counters, need); err != nil {
+	if err := allowance.CheckFree(counters, need); err != nil {
 		return err
 	}
 	if err := st.WithCharge(tx, a, need, func() error { return st.Reserve(tx, a, counters, need) }); err != nil {

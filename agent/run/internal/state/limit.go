@@ -1,11 +1,8 @@
 package state
 
 import (
-	"math"
-	"strconv"
-
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -14,52 +11,6 @@ import (
 // A run with max_tokens or max_cost_usd has a counter, which binds it and all runs below it. Each
 // of those runs has an account that lists the counters above it and what it has reserved in them:
 // one model call or, if another organisation executes it, one slice (slice.go).
-
-// Unit indexes an Amount.
-type Unit int
-
-// The units of a limit.
-const (
-	Tokens Unit = iota
-	Cost        // in nano-dollars
-)
-
-// Amount has a number for each unit.
-type Amount [2]int64
-
-// Unlimited is the limit in a unit that has none.
-const Unlimited = math.MaxInt64
-
-// NoLimit returns the amount that limits nothing.
-func NoLimit() Amount { return Amount{Unlimited, Unlimited} }
-
-// AmountOf returns the tokens and the cost of s.
-func AmountOf(s run.Spend) Amount {
-	return Amount{max(s.TotalTokens, s.InputTokens+s.OutputTokens, 0), max(s.CostNUSD, 0)}
-}
-
-// LimitOf returns the limits in the options.
-func LimitOf(o *run.RunOptions) Amount {
-	limit := NoLimit()
-	if o.MaxTokens != nil {
-		limit[Tokens] = *o.MaxTokens
-	}
-	if o.MaxCostUSD != nil {
-		limit[Cost] = quota.NUSD(*o.MaxCostUSD)
-	}
-	return limit
-}
-
-// Options returns a limit as the values of max_tokens and max_cost_usd.
-func (a Amount) Options() (maxTokens *int64, maxCostUSD *float64) {
-	if a[Tokens] != Unlimited {
-		maxTokens = new(a[Tokens])
-	}
-	if a[Cost] != Unlimited {
-		maxCostUSD = new(quota.USD(a[Cost]))
-	}
-	return maxTokens, maxCostUSD
-}
 
 // billing is the part of a state that only runs with a limit or a price have.
 type billing struct {
@@ -70,49 +21,18 @@ type billing struct {
 	ChargeNUSD int64
 }
 
-// Source says who has set a limit.
-type Source string
-
-// The sources of a limit.
-const (
-	ByRequest Source = ""      // or by the agent's defaults, for a run of this organisation
-	ByGrant   Source = "grant" // for a peer's run
-	ByOffer   Source = "offer" // the cap of a peer's run
-	ByHost    Source = "host"  // by the agent's defaults, for a peer's run
-)
-
-// Counter is the state of one run's limits.
-type Counter struct {
-	Limit    Amount    `json:"limit"`
-	Spent    Amount    `json:"spent"`
-	Reserved Amount    `json:"reserved"`
-	Source   [2]Source `json:"source,omitzero"`
-	// Inbound is set for a peer's run. Its errors must not show the cost, which is the host's own.
-	Inbound bool `json:"inbound,omitempty"`
-	// Closed is set once the run has ended. Runs below it may still settle, but not reserve.
-	Closed bool `json:"closed,omitempty"`
-	// Grant is the budget that was charged for Reserved when the run ended, and gets the rest back.
-	Grant *GrantHold `json:"grant,omitempty"`
-}
-
-// Left returns what has not been spent.
-func (c *Counter) Left(u Unit) int64 { return max(c.Limit[u]-c.Spent[u], 0) }
-
-// Free returns what is neither spent nor reserved.
-func (c *Counter) Free(u Unit) int64 { return max(c.Left(u)-c.Reserved[u], 0) }
-
 // Account is what one run has to do with limits and prices.
 type Account struct {
 	Shares []Share `json:"shares,omitempty"`
 	// Held is what the run has reserved in each of the counters.
-	Held Amount `json:"held,omitzero"`
+	Held allowance.Amount `json:"held,omitzero"`
 	// Slice is set while another organisation has the run, or may have it.
 	Slice *Slice `json:"slice,omitempty"`
 	// Bought replaces Slice when a priced run with a receipt ends.
 	Bought *PurchaseRecord `json:"bought,omitempty"`
 	// Sale and Grant are set for a peer's run that has a price, and whose grant has a budget.
-	Sale  *Sale      `json:"sale,omitempty"`
-	Grant *GrantHold `json:"grant,omitempty"`
+	Sale  *Sale                `json:"sale,omitempty"`
+	Grant *allowance.GrantHold `json:"grant,omitempty"`
 }
 
 // Share names a counter that binds a run. Ways is the number of equal parts into which the calls
@@ -146,15 +66,15 @@ func (st *State) SaveAccount(tx storage.Tx, a *Account) error {
 
 // ReadCounters returns the counters of a's shares, in their order. That of a run which has been
 // deleted is closed.
-func (st *State) ReadCounters(r storage.Reader, a *Account) ([]*Counter, error) {
-	counters := make([]*Counter, len(a.Shares))
+func (st *State) ReadCounters(r storage.Reader, a *Account) ([]*allowance.Counter, error) {
+	counters := make([]*allowance.Counter, len(a.Shares))
 	for i, s := range a.Shares {
-		c, err := FindRecord[Counter](r, Keys{st.TenantID, s.RunID}.counter())
+		c, err := FindRecord[allowance.Counter](r, Keys{st.TenantID, s.RunID}.counter())
 		if err != nil {
 			return nil, err
 		}
 		if counters[i] = c; c == nil {
-			counters[i] = &Counter{Limit: NoLimit(), Closed: true}
+			counters[i] = &allowance.Counter{Limit: allowance.NoLimit(), Closed: true}
 		}
 	}
 	return counters, nil
@@ -162,21 +82,21 @@ func (st *State) ReadCounters(r storage.Reader, a *Account) ([]*Counter, error) 
 
 // AddLimit binds the run, which has spent nothing yet, and those below it to a limit. For a peer's
 // run it is the host's limit; admitLimits has set the others.
-func (st *State) AddLimit(tx storage.Tx, limit Amount) error {
-	if limit == NoLimit() {
+func (st *State) AddLimit(tx storage.Tx, limit allowance.Amount) error {
+	if limit == allowance.NoLimit() {
 		return nil
 	}
-	c, err := FindRecord[Counter](tx, st.counter())
+	c, err := FindRecord[allowance.Counter](tx, st.counter())
 	if err != nil {
 		return err
 	}
 	exists := c != nil
 	if !exists {
-		c = &Counter{Limit: NoLimit(), Inbound: st.Remote.FromPeer()}
+		c = &allowance.Counter{Limit: allowance.NoLimit(), Inbound: st.Remote.FromPeer()}
 	}
-	by := ByRequest
+	by := allowance.ByRequest
 	if c.Inbound {
-		by = ByHost
+		by = allowance.ByHost
 	}
 	c.Lower(limit, by)
 	if exists {
@@ -189,17 +109,8 @@ func (st *State) AddLimit(tx storage.Tx, limit Amount) error {
 	return st.AddCounter(tx, a, c)
 }
 
-// Lower applies those parts of limit that are below the counter's.
-func (c *Counter) Lower(limit Amount, by Source) {
-	for u := range limit {
-		if limit[u] < c.Limit[u] {
-			c.Limit[u], c.Source[u] = limit[u], by
-		}
-	}
-}
-
 // AddCounter stores the run's own counter, and a with a share in it.
-func (st *State) AddCounter(tx storage.Tx, a *Account, c *Counter) error {
+func (st *State) AddCounter(tx storage.Tx, a *Account, c *allowance.Counter) error {
 	a.Shares = append(a.Shares, Share{RunID: st.RunID, Ways: 1})
 	if err := jsonkv.Set(tx, st.counter(), c); err != nil {
 		return err
@@ -209,7 +120,7 @@ func (st *State) AddCounter(tx storage.Tx, a *Account, c *Counter) error {
 
 // InheritLimits binds a new child to its parent's limits and to its own. together is the number of
 // the parent's children that may spend at the same time.
-func (st *State) InheritLimits(tx storage.Tx, parent *State, together int, own Amount) error {
+func (st *State) InheritLimits(tx storage.Tx, parent *State, together int, own allowance.Amount) error {
 	above, err := parent.ReadAccount(tx)
 	if err != nil {
 		return err
@@ -225,25 +136,10 @@ func (st *State) InheritLimits(tx storage.Tx, parent *State, together int, own A
 	return st.AddLimit(tx, own)
 }
 
-// CheckFree returns fault.RateLimited unless need is free in all counters. A run below a closed
-// counter waits too: it is about to be canceled.
-func CheckFree(counters []*Counter, need Amount) error {
-	for _, c := range counters {
-		for u := range Cost + 1 {
-			if c.Closed || c.Limit[u] != Unlimited && need[u] > c.Free(u) {
-				return fault.New(fault.RateLimited,
-					"The run shares a budget with other runs, which have temporarily reserved the remaining amount; retry later.").
-					With("limit", u.option()).After(run.LimitRetry)
-			}
-		}
-	}
-	return nil
-}
-
 // Reserve reserves need, which has passed CheckFree, in all counters. It saves a.
-func (st *State) Reserve(tx storage.Tx, a *Account, counters []*Counter, need Amount) error {
+func (st *State) Reserve(tx storage.Tx, a *Account, counters []*allowance.Counter, need allowance.Amount) error {
 	for i, c := range counters {
-		c.Reserved = Amount{c.Reserved[Tokens] + need[Tokens], c.Reserved[Cost] + need[Cost]}
+		c.Reserved = allowance.Amount{c.Reserved[allowance.Tokens] + need[allowance.Tokens], c.Reserved[allowance.Cost] + need[allowance.Cost]}
 		if err := jsonkv.Set(tx, Keys{st.TenantID, a.Shares[i].RunID}.counter(), c); err != nil {
 			return err
 		}
@@ -253,10 +149,10 @@ func (st *State) Reserve(tx storage.Tx, a *Account, counters []*Counter, need Am
 }
 
 // Settle replaces what the run has reserved by what it has used. It saves a.
-func (st *State) Settle(tx storage.Tx, a *Account, used Amount) error {
+func (st *State) Settle(tx storage.Tx, a *Account, used allowance.Amount) error {
 	for _, s := range a.Shares {
 		key := Keys{st.TenantID, s.RunID}.counter()
-		c, err := FindRecord[Counter](tx, key)
+		c, err := FindRecord[allowance.Counter](tx, key)
 		if err != nil {
 			return err
 		}
@@ -265,16 +161,16 @@ func (st *State) Settle(tx storage.Tx, a *Account, used Amount) error {
 		}
 		for u := range used {
 			c.Reserved[u] = max(c.Reserved[u]-a.Held[u], 0)
-			c.Spent[u] += min(used[u], Unlimited-c.Spent[u])
+			c.Spent[u] += min(used[u], allowance.Unlimited-c.Spent[u])
 		}
-		if err := c.Grant.settle(tx, st.TenantID, 0, used[Cost]-a.Held[Cost]); err != nil {
+		if err := c.Grant.Settle(tx, st.TenantID, 0, used[allowance.Cost]-a.Held[allowance.Cost]); err != nil {
 			return err
 		}
 		if err := jsonkv.Set(tx, key, c); err != nil {
 			return err
 		}
 	}
-	a.Held = Amount{}
+	a.Held = allowance.Amount{}
 	return st.SaveAccount(tx, a)
 }
 
@@ -302,7 +198,7 @@ func (st *State) closeAccount(tx storage.Tx) error {
 	if err != nil {
 		return err
 	}
-	own, err := FindRecord[Counter](tx, st.counter())
+	own, err := FindRecord[allowance.Counter](tx, st.counter())
 	if err == nil {
 		err = st.settleGrant(tx, a, own)
 	}
@@ -311,56 +207,6 @@ func (st *State) closeAccount(tx storage.Tx) error {
 	}
 	own.Closed = true
 	return jsonkv.Set(tx, st.counter(), own)
-}
-
-func (u Unit) option() string { return [...]string{quota.MaxTokens, quota.MaxCost}[u] }
-
-// Format returns n with its unit, for a message.
-func (u Unit) Format(n int64) string {
-	if u == Cost {
-		return quota.FormatUSD(n) + " USD"
-	}
-	return strconv.FormatInt(n, 10) + " tokens"
-}
-
-// number returns n as the API shows it.
-func (u Unit) number(n int64) any {
-	if u == Cost {
-		return quota.USD(n)
-	}
-	return n
-}
-
-// Exceeded returns the error for something that doesn't fit into what is left of the limit in u.
-func (c *Counter) Exceeded(u Unit, what string) *fault.Error {
-	whose, advice := "The run's limit", "increase run_options."+u.option()
-	switch c.Source[u] {
-	case ByRequest:
-		if !c.Inbound {
-			advice += ", or the agent's run_defaults." + u.option() + " if the request sets no limit"
-		}
-	case ByGrant:
-		whose, advice = "The grant's limit", "the executing organisation can increase it with --max-run-cost"
-	case ByOffer:
-		whose, advice = "The offer's cap", "split the work into smaller runs"
-	case ByHost:
-		whose, advice = "The agent's limit", "only the seller can increase run_defaults."+u.option()
-	}
-	used := " (" + u.Format(c.Spent[u]) + " already spent)"
-	hidden := c.Inbound && u == Cost
-	if hidden || c.Spent[u] == 0 {
-		used = ""
-	}
-	err := fault.New(fault.QuotaExceeded, "%s of %s%s would be exceeded by %s; %s.",
-		whose, u.Format(c.Limit[u]), used, what, advice).
-		With("quota", u.option()).With("limit", u.number(c.Limit[u]))
-	if !hidden {
-		err = err.With("used", u.number(c.Spent[u])).With("reserved", u.number(c.Reserved[u]))
-	}
-	if c.Source[u] == ByHost { // without the reason, the peer learns only that there is a limit
-		return err
-	}
-	return err.With("reason", quota.ReasonRunLimit)
 }
 
 // SettleCall settles the run's open model call in its counters, if it is among the settlements. A
@@ -379,10 +225,10 @@ func (st *State) SettleCall(tx storage.Tx, settlements ...quota.Settlement) erro
 			a.Sale.Estimated.Output += s.Usage.OutputTokens
 			err = st.SaveAccount(tx, a)
 		}
-		if err != nil || a.Held == (Amount{}) {
+		if err != nil || a.Held == (allowance.Amount{}) {
 			return err
 		}
-		var used Amount
+		var used allowance.Amount
 		switch {
 		case s.Lost:
 			r, err := quota.GetReservation(tx, st.TenantID, s.ReservationID)
@@ -390,10 +236,10 @@ func (st *State) SettleCall(tx storage.Tx, settlements ...quota.Settlement) erro
 				return err
 			}
 			if used = a.Held; r != nil {
-				used = Amount{r.Tokens, r.CostNUSD}
+				used = allowance.Amount{r.Tokens, r.CostNUSD}
 			}
 		case s.Usage != nil:
-			used = AmountOf(run.Spend{InputTokens: s.Usage.InputTokens, OutputTokens: s.Usage.OutputTokens, CostNUSD: s.Usage.CostNUSD})
+			used = allowance.AmountOf(run.Spend{InputTokens: s.Usage.InputTokens, OutputTokens: s.Usage.OutputTokens, CostNUSD: s.Usage.CostNUSD})
 		}
 		return st.Settle(tx, a, used)
 	}

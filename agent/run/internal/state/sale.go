@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -20,7 +20,7 @@ import (
 type Sale struct {
 	Terms     negotiation.Terms `json:"terms"`
 	LimitNUSD int64             `json:"limit_nusd"`
-	Source    Source            `json:"source,omitempty"`
+	Source    allowance.Source  `json:"source,omitempty"`
 	// Buyer is the peer's trust domain.
 	Buyer string `json:"buyer"`
 	// Causes says which of the run's limits are the buyer's.
@@ -38,34 +38,17 @@ type Sale struct {
 }
 
 // Counter returns the sale's limit as a counter, for a run with this charge so far.
-func (s *Sale) Counter(charge int64) *Counter {
-	return &Counter{Limit: Amount{Unlimited, s.LimitNUSD}, Spent: Amount{0, charge}, Source: [2]Source{Cost: s.Source}}
-}
-
-// GrantHold is the reservation of a peer's run in its grant's budget.
-type GrantHold struct {
-	PeeringID string    `json:"peering_id"`
-	TenantID  string    `json:"tenant_id"` // the peer's
-	Made      time.Time `json:"made"`
-	CostNUSD  int64     `json:"cost_nusd"`
-}
-
-// settle releases an amount in the grant's budget, and adds one that may be negative to its spending.
-// h may be nil.
-func (h *GrantHold) settle(tx storage.Tx, tenantID string, released, spent int64) error {
-	if h == nil {
-		return nil
+func (s *Sale) Counter(charge int64) *allowance.Counter {
+	return &allowance.Counter{
+		Limit:  allowance.Amount{allowance.Unlimited, s.LimitNUSD},
+		Spent:  allowance.Amount{0, charge},
+		Source: [2]allowance.Source{allowance.Cost: s.Source},
 	}
-	spend, err := quota.ReadGrantSpend(tx, tenantID, h.PeeringID, h.TenantID, tx.Now())
-	if err == nil {
-		spend.Settle(tx, h.Made, released, spent)
-	}
-	return err
 }
 
 // settleGrant settles the sale and the reservation of a peer's run that has ended. own is its counter, or nil.
 // What runs below it still have reserved counts as spent until they settle.
-func (st *State) settleGrant(tx storage.Tx, a *Account, own *Counter) error {
+func (st *State) settleGrant(tx storage.Tx, a *Account, own *allowance.Counter) error {
 	var charge int64
 	var err error
 	if a.Sale != nil {
@@ -76,11 +59,11 @@ func (st *State) settleGrant(tx storage.Tx, a *Account, own *Counter) error {
 		return err
 	case a.Sale != nil:
 	case own != nil:
-		charge, own.Grant = own.Spent[Cost]+own.Reserved[Cost], a.Grant
+		charge, own.Grant = own.Spent[allowance.Cost]+own.Reserved[allowance.Cost], a.Grant
 	default:
 		charge = a.Grant.CostNUSD
 	}
-	return a.Grant.settle(tx, st.TenantID, a.Grant.CostNUSD, charge)
+	return a.Grant.Settle(tx, st.TenantID, a.Grant.CostNUSD, charge)
 }
 
 // unsettledUsage is the member of a final event that says how much more than its usage a peer's run
@@ -89,7 +72,7 @@ const unsettledUsage = "unsettled_usage"
 
 // withUnsettledUsage returns the final event of a peer's run with that member, if there is any.
 func (st *State) withUnsettledUsage(r storage.Reader, d *event.Draft) (*event.Draft, error) {
-	c, err := FindRecord[Counter](r, st.counter())
+	c, err := FindRecord[allowance.Counter](r, st.counter())
 	if err != nil || c == nil {
 		return d, err
 	}
@@ -97,17 +80,17 @@ func (st *State) withUnsettledUsage(r storage.Reader, d *event.Draft) (*event.Dr
 	if err != nil {
 		return nil, err
 	}
-	var more Amount
-	for u, reported := range AmountOf(st.TotalSpend()) {
-		if c.Limit[u] != Unlimited && (Unit(u) == Tokens || a.Sale == nil) {
+	var more allowance.Amount
+	for u, reported := range allowance.AmountOf(st.TotalSpend()) {
+		if c.Limit[u] != allowance.Unlimited && (allowance.Unit(u) == allowance.Tokens || a.Sale == nil) {
 			more[u] = max(c.Spent[u]+c.Reserved[u]-reported, 0)
 		}
 	}
-	if more == (Amount{}) {
+	if more == (allowance.Amount{}) {
 		return d, nil
 	}
 	usage, err := payload.Encode(&payload.Usage{
-		OutputTokens: more[Tokens], TotalTokens: more[Tokens], CostUSD: payload.USD(quota.USD(more[Cost])),
+		OutputTokens: more[allowance.Tokens], TotalTokens: more[allowance.Tokens], CostUSD: payload.USD(quota.USD(more[allowance.Cost])),
 	})
 	final := *d
 	final.Payload = slices.Concat(d.Payload[:len(d.Payload)-1], []byte(`,"`+unsettledUsage+`":`), usage, []byte("}"))

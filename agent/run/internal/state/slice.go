@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -18,7 +19,7 @@ import (
 // Slice is the part of its limits that a run takes to another organisation. It is reserved with the
 // offer, and settled when the offer is withdrawn or the run ends.
 type Slice struct {
-	Limit Amount `json:"limit"`
+	Limit allowance.Amount `json:"limit"`
 	// Terms are set if the run has a price. Reservation is then its reservation in the tenant's budget.
 	Terms       *negotiation.Terms `json:"terms,omitempty"`
 	Reservation *quota.Reservation `json:"reservation,omitempty"`
@@ -27,7 +28,7 @@ type Slice struct {
 	// Charge is that of the run's final event, if it has a price and its executor has the feature settlement.
 	Charge *bill.Charge `json:"charge,omitempty"`
 	// Unsettled is what the executor's final event counts against the slice beyond its usage.
-	Unsettled Amount `json:"unsettled,omitzero"`
+	Unsettled allowance.Amount `json:"unsettled,omitzero"`
 }
 
 // FollowSlice updates the run's charge for an event of its executor, which has just been applied.
@@ -48,15 +49,15 @@ func (st *State) FollowSlice(tx storage.Tx, f *run.Forwarding, t event.Type, bod
 	}
 	s.Started = s.Started || t == event.RunStarted
 	if unsettled, err := run.UsageIn(body, unsettledUsage); err == nil && t.Final() {
-		s.Unsettled = AmountOf(unsettled)
+		s.Unsettled = allowance.AmountOf(unsettled)
 	}
 	if s.Terms != nil {
 		charge := s.price().Charge(st.InputTokens, st.OutputTokens, st.buyerOwesFee(f, t, body))
 		if st.ChargeNUSD = int64(charge.Amount); f.Target().Settlement {
 			s.Charge = &charge
 		}
-	} else if st.TotalSpend().CostNUSD > s.Limit[Cost] {
-		st.Charged, st.ChargeNUSD = true, s.Limit[Cost]
+	} else if st.TotalSpend().CostNUSD > s.Limit[allowance.Cost] {
+		st.Charged, st.ChargeNUSD = true, s.Limit[allowance.Cost]
 	}
 	if t == event.ModelCompleted {
 		return nil
@@ -94,7 +95,7 @@ func (st *State) abandonSlice(tx storage.Tx) error {
 	case f.Target().Settlement:
 		err = st.deferPurchase(tx, a, f.Ending)
 	case f.Lost:
-		err = st.SetCharge(tx, min(a.Slice.Limit[Cost], int64(a.Slice.Terms.Cap)))
+		err = st.SetCharge(tx, min(a.Slice.Limit[allowance.Cost], int64(a.Slice.Terms.Cap)))
 	}
 	if err != nil {
 		return err
@@ -123,15 +124,15 @@ func (st *State) settleSlice(tx storage.Tx, a *Account, lost bool) error {
 	if s == nil {
 		return nil
 	}
-	used := AmountOf(st.TotalSpend())
+	used := allowance.AmountOf(st.TotalSpend())
 	for u := range used {
-		if lost && s.Limit[u] != Unlimited {
+		if lost && s.Limit[u] != allowance.Unlimited {
 			used[u] = s.Limit[u]
 		}
 		used[u] = min(used[u]+s.Unsettled[u], s.Limit[u])
 	}
 	if s.Reservation != nil {
-		used[Cost] = st.ChargeNUSD
+		used[allowance.Cost] = st.ChargeNUSD
 		if err := st.bookPurchase(tx, a, lost); err != nil {
 			return err
 		}
@@ -141,7 +142,7 @@ func (st *State) settleSlice(tx storage.Tx, a *Account, lost bool) error {
 }
 
 func (s *Slice) price() bill.Price {
-	return bill.Price{Terms: *s.Terms, Limit: negotiation.Amount(s.Limit[Cost])}
+	return bill.Price{Terms: *s.Terms, Limit: negotiation.Amount(s.Limit[allowance.Cost])}
 }
 
 // buyerOwesFee reports whether the origin owes the fee of a run whose latest event this is.
@@ -154,7 +155,7 @@ func (st *State) buyerOwesFee(f *run.Forwarding, t event.Type, body []byte) bool
 }
 
 func (st *State) purchaseOf(s *Slice) *run.Purchase {
-	return &run.Purchase{TenantID: st.TenantID, RunID: st.RunID, Reservation: *s.Reservation, Price: s.price(), MaxTokens: s.Limit[Tokens]}
+	return &run.Purchase{TenantID: st.TenantID, RunID: st.RunID, Reservation: *s.Reservation, Price: s.price(), MaxTokens: s.Limit[allowance.Tokens]}
 }
 
 // ReleaseReservation ends the purchase's reservation unspent. p may be nil, and may still be settled later.

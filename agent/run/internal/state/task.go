@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -123,7 +124,7 @@ func (k Keys) ChargesKey() string { return k.join("/runs/", "/charges") }
 type Charges = map[string]quota.Reservation
 
 // WithCharge calls do, which reserves or settles in the run's counters, as if the account held only n.
-func (st *State) WithCharge(tx storage.Tx, a *Account, n Amount, do func() error) error {
+func (st *State) WithCharge(tx storage.Tx, a *Account, n allowance.Amount, do func() error) error {
 	if len(a.Shares) == 0 {
 		return nil
 	}
@@ -155,10 +156,10 @@ func (st *State) SettleCharges(tx storage.Tx, due map[string]bool) error {
 		if !named && due != nil {
 			continue
 		}
-		r, used := held[callID], Amount{}
+		r, used := held[callID], allowance.Amount{}
 		settlement := quota.Settlement{ReservationID: r.ID}
 		if counts || !named {
-			used[Cost], settlement.Usage = r.CostNUSD, &quota.Usage{
+			used[allowance.Cost], settlement.Usage = r.CostNUSD, &quota.Usage{
 				PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.RunID, Model: r.Model, Operation: quota.BoughtRun,
 				Requests: 1, CostNUSD: r.CostNUSD,
 			}
@@ -168,7 +169,7 @@ func (st *State) SettleCharges(tx storage.Tx, due map[string]bool) error {
 		if err := quota.Settle(tx, st.TenantID, settlement); err != nil {
 			return err
 		}
-		if err := st.WithCharge(tx, a, Amount{Cost: r.CostNUSD}, func() error { return st.Settle(tx, a, used) }); err != nil {
+		if err := st.WithCharge(tx, a, allowance.Amount{allowance.Cost: r.CostNUSD}, func() error { return st.Settle(tx, a, used) }); err != nil {
 			return err
 		}
 		delete(held, callID)
