@@ -34,7 +34,7 @@ func (g *Gateway) EmbeddingModel(ctx context.Context, t *tenancy.Tenant, current
 
 	confined := l.confine(t, backends)
 	mayChoose := func(m Info) bool {
-		return slices.ContainsFunc(confined, func(b Backend) bool { return b.Name == m.Backend })
+		return !m.NamedOnly && slices.ContainsFunc(confined, func(b Backend) bool { return b.Name == m.Backend })
 	}
 
 	for _, fits := range []func(Info) bool{

@@ -181,7 +181,7 @@ func (l *listing) serveTiers() {
 
 // firstServes makes the first model with a capability serve a tier, unless another one declares it.
 func firstServes(models []Info, tier, capability string) {
-	able := func(m Info) bool { return slices.Contains(m.Capabilities, capability) }
+	able := func(m Info) bool { return !m.NamedOnly && slices.Contains(m.Capabilities, capability) }
 	if slices.ContainsFunc(models, func(m Info) bool { return able(m) && slices.Contains(m.Tiers, tier) }) {
 		return
 	}

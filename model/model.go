@@ -247,6 +247,8 @@ type Info struct {
 	Shutdown string `json:"-"`
 	// Placeholder is set for models that only stand in for real ones. They serve a tier only for tenants who may use no real model of it.
 	Placeholder bool `json:"-"`
+	// NamedOnly is set for a model that serves only the calls and the tiers that name it.
+	NamedOnly bool `json:"-"`
 	// ShowsReasoning says that a stream has all of the model's output, so that the node can count it.
 	ShowsReasoning bool `json:"-"`
 	// Local is set if a server that can pass calls on to a hosted service says that it runs the model itself.

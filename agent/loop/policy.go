@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -45,7 +44,7 @@ func (w *worker) screen(restored []model.Restored) func(json.RawMessage) json.Ra
 	}
 }
 
-// withPlaceholders is service.WithPlaceholders for the strings and numbers of a JSON value, however they
+// withPlaceholders is policy.WithPlaceholders for the strings and numbers of a JSON value, however they
 // are escaped.
 func withPlaceholders(value json.RawMessage, restored []model.Restored) json.RawMessage {
 	if len(restored) == 0 {
@@ -58,7 +57,7 @@ func withPlaceholders(value json.RawMessage, restored []model.Restored) json.Raw
 			continue
 		}
 		text := rawjson.TextOrRaw(value[token.From:token.To])
-		if concealed := service.WithPlaceholders(text, restored); concealed != text {
+		if concealed := policy.WithPlaceholders(text, restored); concealed != text {
 			out, done = append(append(out, value[done:token.From]...), rawjson.Quote(concealed)...), token.To
 		}
 	}

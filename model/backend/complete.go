@@ -20,8 +20,7 @@ func (b *Backends) rank(r *Record, listed []model.Info) ranking {
 	known := b.o.Known
 	list := slices.Clone(listed)
 	add := func(name string, capabilities []string) {
-		mustWait := listed == nil && r.leavesGeography(name) // without a list, it would serve the automatic tiers
-		if !mustWait && !slices.ContainsFunc(list, func(m model.Info) bool { return m.Named(name) }) {
+		if !slices.ContainsFunc(list, func(m model.Info) bool { return m.Named(name) }) {
 			list = append(list, model.Info{ID: r.Name + "/" + name, Backend: r.Name, Model: name, Capabilities: capabilities})
 		}
 	}
@@ -38,6 +37,7 @@ func (b *Backends) rank(r *Record, listed []model.Info) ranking {
 	for i := range list {
 		m := &list[i]
 		disputed[m.Model] = b.o.Disputed != nil && b.o.Disputed(r.Kind, m.Model)
+		m.NamedOnly = r.leavesGeography(m.Model)
 		m.ShowsReasoning = r.Kind == "ollama" // where a large output limit would load the model with a larger context
 		if known != nil {
 			if k, ok := known(r.Kind, m.Model); ok {

@@ -107,7 +107,7 @@ func (r ranking) expired(m model.Info) bool {
 
 // eligible reports whether the node may choose a model for an operation by itself.
 func (r ranking) eligible(m model.Info, operation string) bool {
-	return slices.Contains(m.Capabilities, operation) && !r.record.leavesGeography(m.Model)
+	return slices.Contains(m.Capabilities, operation) && !m.NamedOnly
 }
 
 // sorted returns the models that are eligible for an operation by their ranks, and those of one rank by
@@ -290,16 +290,10 @@ func (r ranking) automaticFirst() []model.Info {
 // bestFirst returns the models with those in front that a new backend gets.
 func (r ranking) bestFirst() []model.Info { return r.withFirst(nameOfFirst(r.best()), r.embedder()) }
 
-// withFirst moves two models before the others of their operations. The first model for an operation
-// serves the automatic tiers, so embedding models are left out if all leave the backend's geography,
-// unless a tier names them.
+// withFirst moves two models before the others of their operations.
 func (r ranking) withFirst(chat, embedder string) []model.Info {
 	embeds := func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpEmbed) }
 	list := r.list
-	if r.onlyAbroad(model.OpEmbed) != "" {
-		list = slices.DeleteFunc(slices.Clone(list), func(m model.Info) bool { return embeds(m) && !r.tiers.Reserves(m) })
-	}
-
 	if i := slices.IndexFunc(list, embeds); i >= 0 && list[i].Model != embedder {
 		list = moveToFront(list, embedder)
 	}

@@ -3,8 +3,10 @@ package policy
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -91,4 +93,18 @@ func (c *Concealer) Values() (values []Value) {
 		}
 	}
 	return values
+}
+
+// WithPlaceholders returns text with the placeholders in place of the restored values.
+func WithPlaceholders(text string, restored []model.Restored) string {
+	longestFirst := slices.SortedStableFunc(slices.Values(restored), func(a, b model.Restored) int {
+		return cmp.Compare(len(b.Value), len(a.Value))
+	})
+	var pairs []string
+	for _, r := range longestFirst {
+		if quoted := rawjson.Quote(r.Value); r.Value != "" {
+			pairs = append(pairs, string(quoted[1:len(quoted)-1]), r.Placeholder, r.Value, r.Placeholder)
+		}
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
 }

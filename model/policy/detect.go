@@ -142,6 +142,10 @@ func (w *window) escape(i int) bool {
 	if i >= 5 && w.buf[i-5] == '\\' && w.buf[i-4] == 'u' {
 		return separates(w.buf[i-3 : i+1])
 	}
+	if i >= 3 && w.buf[i-3] == '\\' && w.buf[i-2] == 'x' { // NUL or an invalid byte of a tool's output
+		code, err := strconv.ParseUint(w.buf[i-1:i+1], 16, 8)
+		return err == nil && (code == 0 || code >= 0x80)
+	}
 	return i >= 1 && w.buf[i-1] == '\\' && strings.IndexByte(escapeLetters, w.buf[i]) >= 0 && (i < 2 || w.buf[i-2] != '\\')
 }
 

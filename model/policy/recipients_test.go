@@ -64,6 +64,18 @@ func TestConcealer_PassingValues(t *testing.T) {
 	}
 }
 
+// A tool's output has escapes in place of NUL and invalid bytes. Such an escape ends a word.
+func TestRedact_AfterByteEscape(t *testing.T) {
+	t.Parallel()
+	const text = `a\x004111111111111111\xE9sk-zq7Hc2LmX9vB4nT6yR1wE8uK\x00DE89370400440532013000`
+	const want = `a\x00[REDACTED:card]\xE9[REDACTED:secret]\x00[REDACTED:iban]`
+
+	rules := MustCompile(t, policy.Default())
+	if got, streamed := rules.Redact(text), stream(t, rules, chunks(text, 1)); got != want || streamed != want {
+		t.Errorf("got %q and the stream %q, want %q", got, streamed, want)
+	}
+}
+
 // Mail programs wrap an IBAN, and people put a space after its country. Words in capitals stay.
 //
 // Requirements: B4.

@@ -74,7 +74,8 @@ func (tr trip) call(tb testing.TB, req model.ChatRequest, size int, say func(str
 
 	var arguments string
 	emit := func(d model.Delta) error {
-		if got.streamed += d.Text; d.ToolCall != nil {
+		got.streamed += d.Text
+		if d.ToolCall != nil {
 			arguments += d.ToolCall.Arguments
 		}
 		return nil

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/url"
 	"slices"
@@ -73,10 +74,7 @@ func (s *speller) chat(req *model.ChatRequest, sink model.Sink, chat model.ChatF
 		back.message(&resp.Message)
 	}
 
-	if flushErr := stream.flush(); err == nil {
-		err = flushErr
-	}
-	return resp, err
+	return resp, cmp.Or(err, stream.flush())
 }
 
 // spell returns the text that the model reads for a placeholder, or false if the placeholder stays.

@@ -128,13 +128,14 @@ func (t *unspelledText) push(u *unspeller, piece string, final bool) string {
 			break
 		}
 
-		if n == 0 || (isNumber && !t.isWholeNumber(text[at+n:])) {
+		switch {
+		case n == 0 || (isNumber && !t.isWholeNumber(text[at+n:])):
 			n = 1
 			out.WriteByte(text[at])
-		} else if placeholder := u.placeholderOf(spelled, text[at:at+n], t.json.inString); isNumber {
-			out.WriteString(`"` + placeholder + `"`)
-		} else {
-			out.WriteString(placeholder)
+		case isNumber:
+			out.WriteString(`"` + u.placeholderOf(spelled, text[at:at+n], false) + `"`)
+		default:
+			out.WriteString(u.placeholderOf(spelled, text[at:at+n], t.json.inString))
 		}
 
 		for end := at + n; at < end; at++ {

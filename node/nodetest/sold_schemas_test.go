@@ -201,6 +201,7 @@ func (s *schemaTrade) keepsDefinition(t *testing.T) {
 	} {
 		s.seller.put(t, agentID, estimator(inEuros))
 		s.seller.sell(t, s.buyer, agentID, perVisit+`,"journal":"full"`, client.OfferUse{})
+		result(s.buyer.UseOffer(t.Context(), "globex", agentID, client.OfferUse{}))(t) // a use with settings accepts no change
 		began := result(s.seller.GetAgent(t.Context(), agentID))(t).Revision
 
 		runID := (&market{buyer: s.buyer.Client}).order(t, agentID, input(askBuyer+bookVisit+answerIn(inEuros)))

@@ -18,7 +18,8 @@ import (
 // it in target. It returns nil if there is neither.
 func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, target *placement.Target, u *Use) (*agent.Tool, error) {
 	toolID := cmp.Or(u.AsTool, target.ToolID)
-	if target.ToolID = ""; toolID == "" {
+	target.ToolID = ""
+	if toolID == "" {
 		return nil, nil
 	}
 	t, _, err := c.o.Agents.GetTool(ctx, storage.Read{}, by.Auth.TenantID, toolID)

@@ -70,7 +70,8 @@ func followChangeGuide(t *testing.T, m *market) {
 	write("estimates/v2.json", estimateAgent("agt_estimate_v2", "total_cents"))
 
 	awaitRuns := m.callUnderLoad(t)
-	actual := strings.NewReplacer("tnt_main", m.buyer.ID, "Hail has dented the roof.", `/say {"total_cents":100}`)
+	actual := strings.NewReplacer("acme/tnt_main", "acme/"+m.buyer.ID, "tnt_main", m.seller.ID,
+		"Hail has dented the roof.", `/say {"total_cents":100}`)
 	for _, line := range regexp.MustCompile(`(?m)^(\w+)\$ (.*)$`).FindAllStringSubmatch(string(page), -1) {
 		awaitRuns()
 		if out := run(line[1], actual.Replace(line[2])); out.Code != 0 {

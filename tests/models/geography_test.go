@@ -145,6 +145,7 @@ func TestBedrock_Geography(t *testing.T) {
 	}
 	want(s, "agentos models tier")
 
+	tn.Want(t, 200, "POST", "/v1/embeddings", harness.JSON(`{"model":"aws/global%s","input":"Hello."}`, embed4))
 	tn.Root.Want(t, 200, "PUT", "/v1/admin/tiers/fast", harness.JSON(`{"tier":{"models":["aws/global%s"]}}`, sonnet46))
 	for _, named := range []string{"tier:fast", "aws/global" + sonnet46} {
 		if got := answerOf(t, tn.Client, named, "Hello."); got != "global"+sonnet46 {

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
@@ -55,12 +54,13 @@ func (p parentValues) Redact(text string) string {
 			continue
 		}
 
-		if quoted := rawjson.Quote(r.Value); isJSON {
+		if isJSON {
+			quoted := rawjson.Quote(r.Value)
 			r.Value = string(quoted[1 : len(quoted)-1])
 		}
 		pairs = append(pairs, r.Placeholder, r.Value)
 	}
-	return strings.NewReplacer(pairs...).Replace(service.WithPlaceholders(text, hidden))
+	return strings.NewReplacer(pairs...).Replace(policy.WithPlaceholders(text, hidden))
 }
 
 // RedactJSON implements run.Redactor. A child's input has nothing but texts.

@@ -16,7 +16,6 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/query"
-	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -262,7 +261,7 @@ func outboundHistory(f *Forward, history []model.Message) []model.Message {
 		})
 
 		if len(m.Restored) > 0 {
-			m.Content = service.WithPlaceholders(m.Content, m.Restored)
+			m.Content = policy.WithPlaceholders(m.Content, m.Restored)
 		}
 	}
 	return history

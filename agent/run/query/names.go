@@ -5,6 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // ApproverNames returns the names of those who have resolved a run's calls, by principal id. They are
@@ -15,4 +16,28 @@ func ApproverNames(r storage.Reader, k state.Keys) (map[string]string, error) {
 		return nil, err
 	}
 	return maps.Clone(*names), nil
+}
+
+// maxApproverNames limits how many principals' names a run keeps. Further ones are shown by their ids.
+const maxApproverNames = 100
+
+// KeepApproverName stores the name of a principal who has resolved one of the run's calls.
+func KeepApproverName(tx storage.Tx, k state.Keys, principalID, name string) error {
+	if name == "" {
+		return nil
+	}
+
+	names, err := ApproverNames(tx, k)
+	if err != nil {
+		return err
+	}
+	if names[principalID] == name || len(names) >= maxApproverNames {
+		return nil
+	}
+
+	if names == nil {
+		names = make(map[string]string)
+	}
+	names[principalID] = name
+	return jsonkv.Set(tx, k.NamesKey(), names)
 }

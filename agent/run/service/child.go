@@ -16,7 +16,6 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
@@ -291,20 +290,6 @@ func admitTurn(tx storage.Tx, st *state.State, tenant *tenancy.Tenant, a *Create
 // A reversible ruleset restores values in a model's answer before it is known where the answer goes.
 // The journal lists them, so that they can be turned into placeholders again where they must not go.
 
-// WithPlaceholders returns text with the placeholders in place of the restored values.
-func WithPlaceholders(text string, restored []model.Restored) string {
-	longestFirst := slices.SortedStableFunc(slices.Values(restored), func(a, b model.Restored) int {
-		return cmp.Compare(len(b.Value), len(a.Value))
-	})
-	var pairs []string
-	for _, r := range longestFirst {
-		if quoted := rawjson.Quote(r.Value); r.Value != "" {
-			pairs = append(pairs, string(quoted[1:len(quoted)-1]), r.Placeholder, r.Value, r.Placeholder)
-		}
-	}
-	return strings.NewReplacer(pairs...).Replace(text)
-}
-
 // prepareConcealed prepares a child again, with another text. The values that remain in it are checked
 // again, because the child may be placed elsewhere this time.
 func (s *Service) prepareConcealed(ctx context.Context, by *run.Assignment, spanID string, c *Child, text string) error {
@@ -347,7 +332,7 @@ func (s *Service) concealedInput(ctx context.Context, a *CreateArgs, c *Child) (
 	case len(c.Restored) == 0, a.Forwarding != nil && !a.Forwarding.Redacts():
 		return c.Text, nil
 	case a.Forwarding != nil || s.rulesets == nil:
-		return WithPlaceholders(c.Text, c.Restored), nil
+		return policy.WithPlaceholders(c.Text, c.Restored), nil
 	}
 	var child *agent.Agent
 	var policyID string
@@ -375,7 +360,7 @@ func (s *Service) concealedInput(ctx context.Context, a *CreateArgs, c *Child) (
 	case err != nil:
 		return "", err
 	case passesOn:
-		return WithPlaceholders(c.Text, c.Restored), nil
+		return policy.WithPlaceholders(c.Text, c.Restored), nil
 	case child.OnlyTool != "":
 		return c.Text, nil
 	}
@@ -383,9 +368,9 @@ func (s *Service) concealedInput(ctx context.Context, a *CreateArgs, c *Child) (
 	if err != nil {
 		return "", err
 	}
-	seen := WithPlaceholders(rules.Redact(c.Text), c.Restored) // has a placeholder for each value that passes
+	seen := policy.WithPlaceholders(rules.Redact(c.Text), c.Restored) // has a placeholder for each value that passes
 	passing := slices.DeleteFunc(slices.Clone(c.Restored), func(r model.Restored) bool {
 		return !strings.Contains(seen, r.Placeholder)
 	})
-	return WithPlaceholders(c.Text, passing), nil
+	return policy.WithPlaceholders(c.Text, passing), nil
 }

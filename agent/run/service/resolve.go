@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/placeholder"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model/policy"
@@ -226,7 +227,7 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 	}
 	st.Save(tx)
 
-	if err := keepApproverName(tx, st.Keys, a.By.Principal, a.ByName); err != nil {
+	if err := query.KeepApproverName(tx, st.Keys, a.By.Principal, a.ByName); err != nil {
 		return run.Call{}, err
 	}
 
