@@ -102,7 +102,8 @@ func WithPlaceholders(text string, restored []model.Restored) string {
 	})
 	var pairs []string
 	for _, r := range longestFirst {
-		if quoted := rawjson.Quote(r.Value); r.Value != "" {
+		if r.Value != "" {
+			quoted := rawjson.Quote(r.Value)
 			pairs = append(pairs, string(quoted[1:len(quoted)-1]), r.Placeholder, r.Value, r.Placeholder)
 		}
 	}
