@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/model"
 )
 
 // PeerAnswers restores values in what another organisation has written. That organisation chooses
@@ -22,6 +23,16 @@ type PeerAnswers struct {
 // NewPeerAnswers returns the PeerAnswers for the placeholders of a Concealer with this key and values.
 func NewPeerAnswers(key []byte, values []Value) *PeerAnswers {
 	return &PeerAnswers{vault: vaultOf(key, values), limit: math.MaxInt}
+}
+
+// PeerAnswersOf returns the PeerAnswers for placeholders that a ruleset has made with its tenant's key.
+func PeerAnswersOf(restored []model.Restored) *PeerAnswers {
+	v := newVault(nil)
+	for _, r := range restored {
+		label, _ := splitName(strings.Trim(r.Placeholder, "[]"))
+		v.insert(&hidden{Restored: r, typ: strings.TrimSuffix(label, "_"), escaped: escape(r.Value)})
+	}
+	return &PeerAnswers{vault: v, limit: math.MaxInt}
 }
 
 // Within returns a PeerAnswers that stops restoring once its values exceed limit bytes in total. A short

@@ -1,12 +1,15 @@
 package nodetest_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
@@ -49,6 +52,7 @@ func TestReturnedValues(t *testing.T) {
 
 	t.Run("answers and calls", p.answersAndCalls)
 	t.Run("the seller's own words", p.sellersWords)
+	t.Run("a child's question", p.childsQuestion)
 	t.Run("a call that keeps a placeholder", p.refusedCalls)
 	t.Run("schemas", p.schemas)
 	t.Run("files", p.files)
@@ -89,6 +93,22 @@ func (p purchase) sellersWords(t *testing.T) {
 	if _, read := p.acme.receive(t, "agt_asking", input(`/call tool.ask {"question":"WORDS"}`)); !strings.Contains(read, words) {
 		t.Errorf("the buyer has read %s, want the question %q", read, words)
 	}
+}
+
+func (p purchase) childsQuestion(t *testing.T) {
+	p.buy(t, "agt_curious", hostedRef+`,"tool_ids":["tool.ask"]`, client.OfferUse{AsTool: "tool.curious"})
+	p.acme.put(t, "agt_desk", hostedRef+`,"tool_ids":["tool.curious"]`)
+
+	const question = `{"question":"Is ` + annAddress + ` right?"}`
+	runID := (&market{buyer: p.acme.Client}).order(t, "agt_desk", input(`/call tool.curious {"text":`+jsonOf(t, "/call tool.ask "+question)+`}`))
+
+	eventually(t, time.Minute, func(ctx context.Context) error {
+		page, err := p.acme.Calls(client.CallFilter{RunID: runID}).Page(ctx, "", 10)
+		if err != nil || !slices.ContainsFunc(page.Items, func(c client.OpenCall) bool { return string(c.Input) == question }) {
+			return fmt.Errorf("got the calls %s and the error %v, want the question %s", jsonOf(t, page), err, question)
+		}
+		return nil
+	})
 }
 
 func (p purchase) refusedCalls(t *testing.T) {

@@ -33,6 +33,8 @@ type Restorer struct {
 	hints Hints
 
 	answers *policy.PeerAnswers // nil until an event needs it
+	// parents is set for a child run, whose input has its parent's placeholders.
+	parents *policy.PeerAnswers
 	tools   []run.ClientTool
 	size    int // of the values so far
 }
@@ -153,7 +155,15 @@ func (x *Restorer) load() error {
 	asked := policy.NewRequest(func() []string { return append(CallersTexts(&request.Input), x.hints.Requested...) })
 	x.answers = policy.NewPeerAnswers(t.Key, t.Values()).To(asked, len(request.OutputSchema) > 0)
 	x.tools = request.Input.Tools
-	return nil
+	if x.st.ParentID == "" {
+		return nil
+	}
+
+	f, err := state.ReadForwarding(x.r, x.st.Keys)
+	if err == nil {
+		x.parents = policy.PeerAnswersOf(f.ParentValues)
+	}
+	return err
 }
 
 // CallersTexts returns the texts of an input, without the answers in it. The results of the client's tools
@@ -262,7 +272,7 @@ func (x *Restorer) modelCall(raw json.RawMessage) json.RawMessage {
 	if json.Unmarshal(raw, &call) != nil || call.ToolID != agent.Ask {
 		return raw
 	}
-	return member("arguments", x.answers.JSON)(raw)
+	return member("arguments", x.question)(raw)
 }
 
 func (x *Restorer) waitingCall(raw json.RawMessage) json.RawMessage {
@@ -270,7 +280,21 @@ func (x *Restorer) waitingCall(raw json.RawMessage) json.RawMessage {
 	if json.Unmarshal(raw, &call) != nil || run.Needs(call.Needs) != run.NeedsAnswer {
 		return raw
 	}
-	return member("input", x.answers.JSON)(raw)
+	return member("input", x.question)(raw)
+}
+
+// question restores a question. A child's answer goes to its parent's model, whose ruleset restores its own
+// placeholders, but a question goes straight to a person.
+func (x *Restorer) question(raw json.RawMessage) json.RawMessage {
+	raw = x.answers.JSON(raw)
+	if x.parents == nil {
+		return raw
+	}
+
+	parents := x.parents.Within(max(state.MaxPayload-x.size, 1))
+	raw = parents.JSON(raw)
+	x.size += parents.Size()
+	return raw
 }
 
 type edit = rawjson.Edit
