@@ -42,6 +42,7 @@ func TestImpact_Memory(t *testing.T) {
 	s.wantWarning(t, "The offer of", false)
 	s.put(t, "agt_clerk", kvTools)
 	s.wantWarning(t, "globex/tnt_c1: its memory calls fail, because the grant lacks memory:write", true)
+	s.wantWarning(t, "'agentos grants put BUYER --scopes memory:", true)
 
 	// Whoever may only write agents doesn't learn the customers' names.
 	key := result(s.IssueKey(t.Context(), tenant, client.KeyCreate{
@@ -80,7 +81,7 @@ func TestImpact_Functions(t *testing.T) {
 
 func TestImpact_Schema(t *testing.T) {
 	t.Parallel()
-	const outdated = "globex/tnt_c1: the buyer still has the previous schema"
+	const outdated = "globex/tnt_c1: if the buyer has accepted the previous schema"
 	s := newShop(t)
 	s.put(t, "agt_form", `"input_schema":{"type":"object","required":["old"]}`)
 	customer := s.addCustomer(t, "tnt_c1", "agt_form")

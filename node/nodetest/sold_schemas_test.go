@@ -94,7 +94,7 @@ func (s *schemaTrade) refusesChangedSchema(t *testing.T) {
 	s.buyer.put(t, "agt_claims", `"tool_ids":["tool.renamed"]`)
 
 	result(0, s.shop.send(t, "POST", "/v1/agents/"+agentID+":plan", `{"agent":{%s}}`, estimator(inCents)))(t)
-	s.shop.wantWarning(t, "to acme/"+tenant+": the buyer still has the previous schema", true)
+	s.shop.wantWarning(t, "to acme/"+tenant+": if the buyer has accepted the previous schema", true)
 	s.seller.put(t, agentID, estimator(inCents))
 
 	script := bookVisit + answerIn(inCents)

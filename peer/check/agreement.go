@@ -157,7 +157,7 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 	most, _ := tenancy.ClassRank(g.MaxDataClassification)
 	switch {
 	case g.MissingScope() != "":
-		return "the grant lacks the scope " + string(g.MissingScope()), k.scopeRemedy(g, g.MissingScope())
+		return "the grant lacks the scope " + string(g.MissingScope()), k.scopeRemedy(g, registry.OfferScopes()...)
 	case match.AgentID != "" && !g.Allows(match.AgentID):
 		return "the grant does not include the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
 	case t.target.Pinned != nil && (t.target.Terms.Priced() || g.Agents != nil) && !slices.ContainsFunc(k.caps.Offers, offered):
@@ -201,15 +201,18 @@ func (k *check) shareRemedy(agentID, theirs, ours string) string {
 	return k.atPeer("agentos offers put %s --tenant %s --to %s/%s", agentID, theirs, k.o.Self.Organization, ours)
 }
 
-// scopeRemedy returns how the peer adds a scope to one of its grants.
-func (k *check) scopeRemedy(g *registry.Grant, scope tenancy.Scope) string {
+// scopeRemedy returns how the peer adds the needed scopes to one of its grants.
+func (k *check) scopeRemedy(g *registry.Grant, needed ...tenancy.Scope) string {
+	missing := slices.DeleteFunc(needed, func(s tenancy.Scope) bool { return slices.Contains(g.Scopes, s) })
+	names := joinScopes(missing)
+
 	if !k.caps.Supports[Feature] {
-		return k.atPeer("add %s to the grant for %s: agentos peerings exports %s --file FILE", scope, g.TenantID, k.peering.ID)
+		return k.atPeer("add %s to the grant for %s: agentos peerings exports %s --file FILE", names, g.TenantID, k.peering.ID)
 	}
 	if !k.caps.Supports[grantsCommandFeature] {
-		return k.atPeer("agentos peerings exports %s --tenant %s --add-scope %s", k.o.Self.Organization, g.TenantID, scope)
+		return k.atPeer("agentos peerings exports %s --tenant %s --add-scope %s", k.o.Self.Organization, g.TenantID, names)
 	}
-	return k.atPeer("%s", addScope(k.o.Self.Organization, g, scope))
+	return k.atPeer("%s", addScopes(k.o.Self.Organization, g, missing...))
 }
 
 // grantsCommandFeature is a feature that only releases with the command "grants put" have.
@@ -239,18 +242,23 @@ func (k *check) grants(ctx context.Context) []Step {
 	}
 	for i := range k.peering.Exports {
 		if g := &k.peering.Exports[i]; toolless(g) {
-			failures = append(failures, failed(grantsStep, addScope(them, g, tenancy.ToolsInvoke), reason, us, them+"/"+g.TenantID))
+			failures = append(failures, failed(grantsStep, addScopes(them, g, tenancy.ToolsInvoke), reason, us, them+"/"+g.TenantID))
 		}
 	}
 	return summarize(failures, passed(grantsStep, "%d received from %s, %d given",
 		len(k.caps.Grants), them, len(k.peering.Exports)))
 }
 
-// addScope returns the command that adds a scope to a grant for an organisation, and keeps its limits.
-func addScope(organization string, g *registry.Grant, scope tenancy.Scope) string {
-	var scopes []string
-	for _, s := range slices.Concat(g.Scopes, []tenancy.Scope{scope}) {
-		scopes = append(scopes, string(s))
+// addScopes returns the command that adds scopes to a grant for an organisation, and keeps its limits.
+func addScopes(organization string, g *registry.Grant, added ...tenancy.Scope) string {
+	scopes := slices.Concat(g.Scopes, added)
+	return fmt.Sprintf("agentos grants put %s/%s --scopes %s", organization, g.TenantID, joinScopes(scopes))
+}
+
+func joinScopes(scopes []tenancy.Scope) string {
+	var names []string
+	for _, s := range scopes {
+		names = append(names, string(s))
 	}
-	return fmt.Sprintf("agentos grants put %s/%s --scopes %s", organization, g.TenantID, strings.Join(scopes, ","))
+	return strings.Join(names, ",")
 }

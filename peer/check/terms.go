@@ -40,8 +40,7 @@ func (k *check) terms(targets []routeTarget, failures []Step) []Step {
 			continue
 		}
 		terms, accepted := offers[i].At(time.Now()).Terms, t.target.TermsAt(time.Now())
-		remedy := fmt.Sprintf("as an administrator of %s: agentos offers use %s/%s",
-			t.route.TenantID, k.peering.Organization, offers[i].AgentID)
+		remedy := k.acceptRemedy(t)
 		switch {
 		case !terms.Priced():
 		case accepted == nil:
@@ -61,6 +60,26 @@ func (k *check) terms(targets []routeTarget, failures []Step) []Step {
 		}
 	}
 	return summarize(failures, passed(termsStep, "all routes have accepted the current prices"))
+}
+
+// acceptRemedy returns how a route's tenant accepts the present terms of the route's agent.
+func (k *check) acceptRemedy(t routeTarget) string {
+	return fmt.Sprintf("as an administrator of %s: agentos offers use %s/%s",
+		t.route.TenantID, k.peering.Organization, t.route.Match.AgentID)
+}
+
+// schema returns the failure of the first route that has accepted another output schema than that of
+// its offer, or the zero Step.
+func (k *check) schema(offers []offer.Published, targets []routeTarget) Step {
+	for _, p := range offers {
+		for _, t := range targets {
+			buys := t.route.TenantID == p.TenantID && t.route.Match.AgentID == p.AgentID
+			if buys && t.target.RefusesSchema(&p.OfferSummary, p.Details.OutputSchema) {
+				return failed(termsStep, k.acceptRemedy(t), "%v: the agent's output schema has changed since it was accepted", t)
+			}
+		}
+	}
+	return Step{}
 }
 
 // offers asks the peer for each offer, and returns the findings for the steps routes and terms.
@@ -101,7 +120,8 @@ func (k *check) offer(ctx context.Context, o *registry.OfferSummary, targets []r
 	}
 	unavailable := func(p offer.Published) bool { return p.AgentID == o.AgentID && p.Unavailable != nil && *p.Unavailable }
 	if !slices.ContainsFunc(page.Offers, unavailable) {
-		return Step{}
+		asked := slices.DeleteFunc(page.Offers, func(p offer.Published) bool { return p.AgentID != o.AgentID })
+		return k.schema(asked, targets)
 	}
 	report := warning
 	if slices.ContainsFunc(targets, func(t routeTarget) bool {

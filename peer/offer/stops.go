@@ -1,10 +1,15 @@
 package offer
 
 import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -70,24 +75,69 @@ func (w *grantWriter) reviewStops() error {
 
 // reportPause says that the buyer is paused, and warns if the change pauses the buyer's offers.
 func (w *grantWriter) reportPause() error {
-	if w.next.MissingScope() == "" || len(w.offers)+len(w.next.Agents) == 0 {
-		return nil
-	}
-
-	needed, err := w.derivedScopes(w.tx, w.next, w.offers)
-	if err != nil {
+	text, err := w.pauseNotice(w.tx, &w.former.peering, w.next, w.offers)
+	if text == "" {
 		return err
-	}
-	var names []string
-	for _, scope := range inFormerOrder(slices.Concat(needed, w.next.Scopes), nil) {
-		names = append(names, string(scope))
 	}
 
 	report := w.notice
 	if w.former.sellsRuns() && len(w.offers) > 0 {
 		report = w.warn
 	}
-	report("The buyer is paused, because grant.scopes lacks %s. To resume it, name the scopes, as in "+
-		"'agentos grants put --scopes %s'.", w.next.MissingScope(), strings.Join(names, ","))
+	report("%s", text)
 	return nil
+}
+
+// pauseNotice returns how to resume the buyer of a grant with these offers, or "" if it isn't paused.
+func (c *Commands) pauseNotice(r storage.Reader, p *registry.Peering, g registry.Grant, offers []*registry.Offer) (string, error) {
+	if g.MissingScope() == "" || len(offers)+len(g.Agents) == 0 {
+		return "", nil
+	}
+
+	needed, err := c.derivedScopes(r, g, offers)
+	if err != nil {
+		return "", err
+	}
+	var names []string
+	for _, scope := range inFormerOrder(slices.Concat(needed, g.Scopes), nil) {
+		names = append(names, string(scope))
+	}
+
+	return fmt.Sprintf("The buyer is paused, because grant.scopes lacks %s. To resume it, name the scopes, as in "+
+		"'agentos grants put %s/%s --tenant %s --scopes %s'.",
+		g.MissingScope(), cmp.Or(p.Organization, p.ID), g.TenantID, g.LocalTenantID, strings.Join(names, ",")), nil
+}
+
+// PauseNotices returns a notice for each grant that a put of a peering's exports has changed, and whose
+// buyer is paused.
+func (s *Seller) PauseNotices(ctx context.Context, read storage.Read, before, after *registry.Peering) (notices []string, err error) {
+	err = s.store.View(ctx, read, func(r storage.Snapshot) error {
+		for _, g := range after.Exports {
+			former, _ := before.Export(g.TenantID)
+			if g.MissingScope() == "" || reflect.DeepEqual(former, g) {
+				continue
+			}
+
+			stored, err := readGrant(r, after, g.LocalTenantID, g.TenantID)
+			if err != nil {
+				return err
+			}
+			var offers []*registry.Offer
+			for _, o := range stored.offers {
+				if g.Allows(o.AgentID) {
+					offers = append(offers, &o)
+				}
+			}
+
+			text, err := s.commands.pauseNotice(r, after, g, offers)
+			if err != nil {
+				return err
+			}
+			if text != "" {
+				notices = append(notices, text)
+			}
+		}
+		return nil
+	})
+	return notices, err
 }

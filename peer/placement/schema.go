@@ -51,6 +51,15 @@ func (t *Target) acceptedSchema(call *run.ToolCall) *agent.AcceptedSchema {
 	return &agent.AcceptedSchema{Output: t.Pinned.OutputSchema}
 }
 
+// RefusesSchema reports whether the present output schema of an offer stops t's runs, or its tool's.
+func (t *Target) RefusesSchema(offer *registry.OfferSummary, present json.RawMessage) bool {
+	binds := t.BindsSchema || t.ToolID != ""
+	if !binds || t.Pinned == nil || offer.OpenSchema {
+		return false
+	}
+	return t.Pinned.Digest() != offer.Digest && !agent.ExtendsSchema(t.Pinned.OutputSchema, present)
+}
+
 // checkSchema finds out whether an offer still has the output schema that binds the run.
 func (d *decision) checkSchema(o *option, p *Peer, offer *registry.OfferSummary) {
 	if o.accepted == nil || offer.OpenSchema || d.in.Here.OfferedSchema == nil {

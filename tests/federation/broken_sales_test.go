@@ -150,6 +150,15 @@ func TestBrokenSales(t *testing.T) {
 	t.Run("metrics", s.checkMetrics)
 	t.Run("burst", s.checkBurst)
 	t.Run("summary", s.checkSummary)
+	t.Run("no advice to resume withheld steps", func(t *testing.T) {
+		s.sell(t, tool)
+		runID := s.buyer.Ask(t, "agt_s", strings.Repeat("/call tool.hidden {}\n", 3), `"run_options":{"max_steps":2}`)
+		mentions(t, await(t, s.buyer.Client, runID, final).Str("run.status"), "failed")
+
+		refusal := printed(t, s.acme.Nodes[0], s.buyer.Key, "runs retry "+runID)()
+		mentions(t, refusal, "--yes-really")
+		lacks(t, refusal, "runs resume")
+	})
 	t.Run("the model repeats a tool's error", func(t *testing.T) {
 		s.sell(t, tool)
 		s.toolStatus.Store(503)

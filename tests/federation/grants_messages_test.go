@@ -17,6 +17,14 @@ func TestGrants_Messages(t *testing.T) {
 
 	const ended = "of " + pricedAgent + " can't be used"
 	lacks(t, put("acme/"+m.buyer.ID, "--max-runs", "5"), ended)
+
+	paused := put("acme/"+m.buyer.ID, "--scopes", "runs:read")
+	mentions(t, paused, "The buyer is paused", "grants put acme/"+m.buyer.ID+" --tenant "+m.seller.ID+" --scopes runs:create,")
+	lacks(t, paused, ended)
+	eventuallySays(t, "--scopes runs:read,runs:create,runs:cancel,tools:invoke",
+		printed(t, m.acme.Nodes[0], m.acme.AdminKey(t), "peers check globex"))
+	lacks(t, m.followAdvice(t, paused), "paused")
+
 	mentions(t, put("acme/"+m.buyer.ID, "--agents", "agt_other"), "warning: the offer ofr_", ended)
 	mentions(t, put("acme/tnt_other", "--tenant", "tnt_demo", "--agents", "*"), "may run all agents")
 }

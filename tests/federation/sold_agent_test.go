@@ -140,6 +140,8 @@ func TestOffers_SchemaWithRelease(t *testing.T) {
 		change(t, m, estimateAgent("agt_estimate_v1", "total_cents"))
 		mentions(t, m.ask(t, "agt_claims", callEstimate).Str("run.output.text"), "schema_changed")
 		mentions(t, m.offers(t, true, "get", "globex/agt_estimate_v1"), "output schema has changed")
+		mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peers", "check", "globex"),
+			"output schema has changed", "agentos offers use globex/agt_estimate_v1")
 		if got := runsOf(t, m.seller.Client); len(got) != 1 {
 			t.Errorf("got the runs %v at the seller, want only the first", got)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/reach"
@@ -152,8 +153,13 @@ func memoryProblems(o *registry.Offer, g *registry.Grant, reached *reach.Set) (f
 			fault.Enumerate(sortedSet(namespaces))+"; to allow them, put the offer with --share-memory")
 	}
 	if len(scopes) > 0 {
+		all := slices.Clone(scopes)
+		for _, scope := range g.Scopes {
+			all = append(all, string(scope))
+		}
 		found = append(found, "its memory calls fail, because the grant lacks "+
-			fault.Enumerate(sortedSet(scopes))+"; to allow them, use 'agentos grants put --scopes'")
+			fault.Enumerate(sortedSet(scopes))+"; to allow them, use 'agentos grants put BUYER --scopes "+
+			strings.Join(sortedSet(all), ",")+"'")
 	}
 	return found
 }
@@ -189,15 +195,15 @@ func (c *Checker) schemaProblems(o *registry.Offer, p *registry.Peering, change 
 	}
 
 	if change.Output && o.FixesSchema() {
-		return []string{"the buyer still has the previous schema of the output, so its runs are refused or fail until it " +
-			"accepts the offer again; to avoid that, offer the new schema under another agent id"}
+		return []string{"if the buyer has accepted the previous schema of the output, its runs are refused or fail until it " +
+			"accepts the offer again; unless this undoes a change, offer the new schema under another agent id"}
 	}
 
 	remedy := "ask the buyer to repeat 'agentos offers use'"
 	if p.Local.Customer {
 		remedy = "put the offer again"
 	}
-	return []string{"the buyer still has the previous schema, so its runs may be refused; " + remedy}
+	return []string{"if the buyer has accepted the previous schema, its runs may be refused; " + remedy}
 }
 
 // changesOffered reports whether the change is one of the offered agent or tool itself.

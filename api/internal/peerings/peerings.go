@@ -203,10 +203,15 @@ func (h Handler) PutExports() error {
 			"The body must have the form {\"exports\": [grant, …]}; an empty list grants nothing.")
 	}
 
-	var p *registry.Peering
+	var before, p *registry.Peering
 	var index uint64
-	err = h.Amend(func() error {
-		exports, err := h.completeGrants(peeringID, body.Exports)
+	err = h.Amend(func() (err error) {
+		before, _, err = h.services.Peerings.Get(h.Context(), request.Latest(), peeringID)
+		if err != nil {
+			return err
+		}
+
+		exports, err := h.completeGrants(before, body.Exports)
 		if err == nil {
 			p, index, err = h.services.Peerings.SetExports(h.Context(), h.Actor(), peeringID, exports)
 		}
@@ -218,7 +223,10 @@ func (h Handler) PutExports() error {
 
 	h.Index = index
 	h.SetEdition(p.UpdatedAt)
-	notes := slices.Concat(h.missingAgentWarnings(p.Exports), h.capabilities().OmittedAgentWarnings(p))
+
+	// The error is ignored, because a notice is no reason to fail.
+	paused, _ := h.services.Seller.PauseNotices(h.Context(), storage.Read{MinIndex: index}, before, p)
+	notes := slices.Concat(paused, h.missingAgentWarnings(p.Exports), h.capabilities().OmittedAgentWarnings(p))
 	return h.Reply(http.StatusOK, reply.Of("exports", p.Exports), reply.Of("peering", p), reply.Warnings(notes))
 }
 
@@ -230,11 +238,7 @@ type keptOfGrant struct {
 }
 
 // completeGrants decodes the grants that were sent, each with the stored limits that it omits.
-func (h Handler) completeGrants(peeringID string, sent []json.RawMessage) ([]registry.Grant, error) {
-	p, _, err := h.services.Peerings.Get(h.Context(), request.Latest(), peeringID)
-	if err != nil {
-		return nil, err
-	}
+func (h Handler) completeGrants(p *registry.Peering, sent []json.RawMessage) ([]registry.Grant, error) {
 	h.BasedOn(p.UpdatedAt)
 
 	if len(sent) > registry.MaxGrants { // the body's own limit counts no items that are raw JSON

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/api/client/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 	"github.com/nexixai/agentos/internal/fault"
@@ -86,14 +85,15 @@ func changeGrants(ctx context.Context, a *cli.App, c *cli.Conn, peering string, 
 	return after, nil
 }
 
-// warnOfEndedOffers names the offers that a change of the grants has made unusable.
+// warnOfEndedOffers names the offers that a change of the grants has left without a grant.
+// The node reports a pause.
 func warnOfEndedOffers(ctx context.Context, a *cli.App, c *cli.Conn, before, after *client.Peering) {
 	offers, _ := peeringOffers(ctx, c, after) // the grants are changed all the same
 
 	for _, o := range offers {
 		allows := func(g client.Grant) bool {
 			hasAgent := g.Agents == nil || slices.Contains(g.Agents, o.AgentID)
-			return offeredUnder(&o, &g) && peerstate.AllowsRuns(g) && hasAgent
+			return offeredUnder(&o, &g) && hasAgent
 		}
 
 		if slices.ContainsFunc(before.Exports, allows) && !slices.ContainsFunc(after.Exports, allows) {

@@ -41,7 +41,7 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 
 			r, err := c.With(client.Call{IdempotencyKey: f.key, ConfirmRepeat: confirmed}).RetryRun(cmd.Context(), old)
 			if client.RepeatsEffect(err) {
-				return cli.WithHint(err, confirmationHint(old))
+				return cli.WithHint(err, confirmationHint(cmd.Context(), c, old))
 			}
 			if err != nil {
 				return err
@@ -57,16 +57,26 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 }
 
 // confirmationHint returns what to do about a refusal to repeat the effects of r.
-func confirmationHint(r *client.Run) string {
+func confirmationHint(ctx context.Context, c *cli.Conn, r *client.Run) string {
 	const hint = "to retry anyway, add --yes-really"
 
 	switch {
 	case r.OutcomeUnknown():
 		return hint + "; the run's error was: " + cli.Escape(r.Error.Message)
-	case r.Acted && r.Resumable():
+	case r.Acted && r.Resumable() && showsSteps(ctx, c, r.ID):
 		return "to continue it instead: agentos runs resume " + r.ID + "; " + hint
 	}
 	return hint
+}
+
+// showsSteps reports whether the journal of a run that has ended has the steps that resuming needs.
+func showsSteps(ctx context.Context, c *cli.Conn, runID string) bool {
+	for f, err := range c.Follow(ctx, runID, 0) {
+		if err == nil && f.Event != nil && f.Event.Final() {
+			return !stepsWithheld(f.Event.Payload)
+		}
+	}
+	return false
 }
 
 // getExactRun gets a run without rounding the numbers in its metadata, which may be ids.
