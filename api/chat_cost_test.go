@@ -94,9 +94,9 @@ func TestServer_ChatPassesStringsThrough(t *testing.T) {
 	long := strings.Repeat("text ", 400)
 	r.chat([]byte(strings.ReplaceAll(`{"model":"fake/m","messages":[{"role":"user","content":"*caf\u00e9"},`+
 		`{"role":"user","content":[{"type":"text","text":"*a\/b"}]},{"role":"user","content":"*\ud83d"},`+
-		`{"role":"user","content":"*ann\u0040mail.org"}]}`, "*", long)))
+		`{"role":"user","content":"*ann\u0040mail.org"},{"role":"user","content":"*\u0041KIAIOSFODNN7EXAMPLE"}]}`, "*", long)))
 	got := strings.ReplaceAll(string(<-received), long, "*")
-	for _, want := range []string{`"*caf\u00e9"`, `"*a\/b"`, "\"*\uFFFD\"", `"*[EMAIL_`} {
+	for _, want := range []string{`"*caf\u00e9"`, `"*a\/b"`, "\"*\uFFFD\"", `"*ann\u0040mail.org"`, `"*[SECRET_`} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the backend didn't get %s: %s", want, got)
 		}

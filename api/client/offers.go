@@ -254,6 +254,8 @@ type OfferSummary struct {
 	Announced *AnnouncedTerms `json:"announced,omitempty"`
 	Journal   string          `json:"journal"`
 	Digest    string          `json:"digest"`
+	// OpenSchema says that the offer doesn't fix the agent's output schema.
+	OpenSchema bool `json:"open_schema,omitempty"`
 	// Unavailable says whether the seller expects runs to fail. It is nil if the seller doesn't say.
 	Unavailable *bool `json:"unavailable,omitempty"`
 	// BudgetResetsAt is set while the grant's budget has no room for a run under this offer.

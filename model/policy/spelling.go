@@ -2,7 +2,6 @@ package policy
 
 import (
 	"cmp"
-	"encoding/json"
 	"net/url"
 	"slices"
 	"strconv"
@@ -169,82 +168,4 @@ func variants(h *hidden) []string {
 func inASCII(value string) string {
 	quoted := strconv.QuoteToASCII(value)
 	return quoted[1 : len(quoted)-1]
-}
-
-// replaceInRequest returns a copy of req in which the placeholders are replaced as in replacePlaceholders.
-// Thoughts stay as they are, because vendors sign them.
-func replaceInRequest(req *model.ChatRequest, replace func(name string, inJSON bool) (string, bool)) *model.ChatRequest {
-	inText := func(text string) string {
-		return replacePlaceholders(text, func(name string) (string, bool) { return replace(name, false) })
-	}
-	inJSON := func(text string) string {
-		return replacePlaceholders(text, func(name string) (string, bool) { return replace(name, true) })
-	}
-	inDocument := func(document json.RawMessage) json.RawMessage {
-		if !MayHavePlaceholder(document) {
-			return document
-		}
-		return json.RawMessage(inJSON(string(document)))
-	}
-
-	out := *req
-	out.Messages = slices.Clone(req.Messages)
-	for i := range out.Messages {
-		m := &out.Messages[i]
-		if m.Role == "tool" && strings.HasPrefix(m.Content, "{") {
-			changeText(m, inJSON)
-		} else {
-			changeText(m, inText)
-		}
-
-		m.Commentary = changeAll(m.Commentary, inText)
-		m.ToolCalls = slices.Clone(m.ToolCalls)
-		for j := range m.ToolCalls {
-			m.ToolCalls[j].Arguments = inDocument(m.ToolCalls[j].Arguments)
-		}
-	}
-
-	out.Tools = slices.Clone(req.Tools)
-	for i := range out.Tools {
-		out.Tools[i].Description = inText(out.Tools[i].Description)
-		out.Tools[i].InputSchema = inDocument(out.Tools[i].InputSchema)
-	}
-
-	out.Stop = changeAll(req.Stop, inText)
-	out.ResponseFormat = inDocument(req.ResponseFormat)
-	out.FinalFormat = inDocument(req.FinalFormat)
-	return &out
-}
-
-// changeText changes the text of a message, block by block.
-func changeText(m *model.Message, change func(string) string) {
-	if m.Layout() == nil {
-		m.Content = change(m.Content)
-		m.Parts = nil
-		return
-	}
-
-	var text strings.Builder
-	copied := 0
-	m.Parts = slices.Clone(m.Parts)
-	for i, p := range m.Parts {
-		if p.Kind != model.TextPart {
-			continue
-		}
-
-		text.WriteString(m.Content[copied:p.Start])
-		m.Parts[i].Start = text.Len()
-		text.WriteString(change(m.Content[p.Start:p.End]))
-		m.Parts[i].End = text.Len()
-		copied = p.End
-	}
-	m.Content = text.String()
-}
-
-func changeAll(texts []string, change func(string) string) []string {
-	texts = slices.Clone(texts)
-	for i := range texts {
-		texts[i] = change(texts[i])
-	}
-	return texts
 }

@@ -27,7 +27,8 @@ const (
 		Options.MaxParallelCalls Options.MaxHops Options.MaxCostUSD Options.MaxTokens
 		PolicyContext.DataClassification PolicyContext.Region PolicyContext.Purpose PolicyContext.ConsentTags
 		IdempotencyKey OutputSchema Given`
-	dropped = `Conversation.ID Conversation.IfBusy Options.DryRun Input.Messages.Verbatim`
+	dropped = `Conversation.ID Conversation.IfBusy Options.DryRun Input.Messages.Verbatim
+		Call.ToolID Call.Accepted.Output`
 )
 
 // visit calls leaf for each member below v that has no members. With grow, it first gives an element
