@@ -172,15 +172,24 @@ func (s *schemaTrade) bindsOnlyToolOfStoredRoute(t *testing.T) {
 	s.buyer.wantAnswer(t, agentID, answerIn(inCents), inCents, true)
 }
 
-// settle answers the questions of a run and of the runs below it until done returns true.
-func (tr trader) settle(t *testing.T, runID string, done func(*client.Run) bool) *client.Run {
+// awaitQuestion returns once a run, or one below it, has asked a question, or the run has ended.
+func (tr trader) awaitQuestion(t *testing.T, runID string) {
+	t.Helper()
+	awaitRun(t, tr.Client, runID, func(r *client.Run) bool {
+		calls := result(tr.Calls(client.CallFilter{RunID: runID, Needs: "answer"}).Page(t.Context(), "", 1))(t)
+		return ended(r) || len(calls.Items) > 0
+	})
+}
+
+// settle answers the questions of a run and of the runs below it until it ends.
+func (tr trader) settle(t *testing.T, runID string) *client.Run {
 	t.Helper()
 	return awaitRun(t, tr.Client, runID, func(r *client.Run) bool {
 		calls := result(tr.Calls(client.CallFilter{RunID: runID, Needs: "answer"}).Page(t.Context(), "", 10))(t)
 		for _, c := range calls.Items {
 			result(tr.ResolveCall(t.Context(), c.RunID, c.ID, client.Resolve{Output: json.RawMessage(`"Monday"`)}))(t)
 		}
-		return done(r)
+		return ended(r)
 	})
 }
 
@@ -205,12 +214,12 @@ func (s *schemaTrade) keepsDefinition(t *testing.T) {
 		began := result(s.seller.GetAgent(t.Context(), agentID))(t).Revision
 
 		runID := (&market{buyer: s.buyer.Client}).order(t, agentID, input(askBuyer+bookVisit+answerIn(inEuros)))
-		awaitRun(t, s.buyer.Client, runID, func(r *client.Run) bool { return r.Waiting != nil })
+		s.buyer.awaitQuestion(t, runID)
 		for _, edit := range c.edits {
 			s.seller.put(t, agentID, edit)
 		}
 
-		if got := s.buyer.settle(t, runID, ended); got.Status != "completed" {
+		if got := s.buyer.settle(t, runID); got.Status != "completed" {
 			t.Errorf("%s: got the error %+v, want a completed run", name, got.Error)
 		}
 		if got := result(s.seller.GetRun(t.Context(), runID))(t).AgentRevision; got != began+c.revisions {
@@ -305,10 +314,6 @@ func (s *schemaTrade) survivesEdits(t *testing.T) {
 		}
 		open = append(open, (&market{buyer: s.buyer.Client}).order(t, called, input(script)))
 	}
-	hasArrived := func(r *client.Run) bool {
-		calls := result(s.buyer.Calls(client.CallFilter{RunID: r.ID, Needs: "answer"}).Page(t.Context(), "", 1))(t)
-		return ended(r) || len(calls.Items) > 0
-	}
 
 	for round := range form.Pick(24, 300) {
 		if random.IntN(3) == 0 {
@@ -331,11 +336,11 @@ func (s *schemaTrade) survivesEdits(t *testing.T) {
 		})
 
 		if len(open) > 2 {
-			s.buyer.settle(t, open[0], ended)
+			s.buyer.settle(t, open[0])
 			open = open[1:]
 		}
 		start(pick(bookVisit+askBuyer, askBuyer+bookVisit, bookVisit)+answerIn(accepted), random.IntN(2) == 0)
-		awaitRun(t, s.buyer.Client, open[len(open)-1], hasArrived)
+		s.buyer.awaitQuestion(t, open[len(open)-1])
 		editing.Wait()
 
 		if !strings.Contains(edit, "input_schema") { // the scripts are no JSON
@@ -345,7 +350,7 @@ func (s *schemaTrade) survivesEdits(t *testing.T) {
 	}
 
 	for _, runID := range open {
-		s.buyer.settle(t, runID, ended)
+		s.buyer.settle(t, runID)
 	}
 	s.wantSettledSales(t, agentID)
 }
