@@ -160,8 +160,9 @@ func (p purchase) schemas(t *testing.T) {
 
 	// A placeholder doesn't take other text past an input schema.
 	request.Input.Text = strings.Replace(answer, "203.0.113.77", "DROP TABLE t -- 203.0.113.77", 1)
-	if r := p.acme.run(t, "agt_checked", input(request.Input.Text)); r.Error == nil {
-		t.Errorf("got %s, want an error", jsonOf(t, r.Output))
+	_, err := p.acme.CreateRun(t.Context(), "agt_checked", input(request.Input.Text))
+	if !strings.Contains(fmt.Sprint(err), "does not match the agent's input_schema") {
+		t.Errorf("got the error %v, want that the input doesn't match the schema", err)
 	}
 
 	// The seller still checks the strings without a placeholder, and the buyer checks the values.

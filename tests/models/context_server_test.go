@@ -109,6 +109,7 @@ func startContextServer(t *testing.T, tn *harness.Tenant) *contextServer {
 	tn.Want(t, 201, "PUT", "/v1/tools/tool.read", harness.JSON(`{"tool":{"kind":"http","config":{"url":%q}}}`, server.URL+"/read"))
 	tn.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_deny",
 		harness.JSON(`{"ruleset":{"files":"allow","deny":[{"name":"codename","pattern":"Zephyr","direction":"in"}]}}`))
+	tn.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_wary", harness.JSON(`{"ruleset":{"trust_own_servers":false}}`))
 	return s
 }
 

@@ -42,6 +42,7 @@ func (c *talk) use(model string, members ...string) {
 const (
 	inTalk     = `"conversation":{"id":"cnv_a"}`
 	denying    = `"policy_id":"pol_deny"`
+	hiding     = `"policy_id":"pol_wary"` // the server is the organisation's own, and would read values
 	summarizes = `"summarize_context":true`
 )
 
@@ -158,11 +159,11 @@ func TestContext_Blocked(t *testing.T) {
 		inTalk, message("user", "Zephyr"), message("assistant", "Yes?"), message("user", "hello"))
 	c.finish(c.Want(t, 201, "POST", "/v1/agents/"+c.agent+"/runs", body).Str("run.run_id"), "policy_blocked")
 
-	// An agent with another policy takes the word, and redacts the address.
-	c.use("small")
+	// An agent with another policy takes the word, and redacts the number.
+	c.use("small", hiding)
 	c.say("Zephyr, of course", "")
-	c.say("I am ann@example.com", "")
-	c.wantSent("Zephyr", "!ann@example.com")
+	c.say("I am at +493076543210", "")
+	c.wantSent("Zephyr", "!3076543210")
 	c.context()
 	c.use("small", denying)
 	c.say("hello again", "")
@@ -305,7 +306,7 @@ func summaries(events []harness.Event) (ends []harness.Event) {
 func TestContext_Summary(t *testing.T) {
 	for _, model := range []string{"small", "unlisted"} {
 		t.Run(model, func(t *testing.T) {
-			c := newTalk(t, model, summarizes)
+			c := newTalk(t, model, summarizes, hiding)
 			c.say("order 4711 of ann@example.com", "")
 			made := 0
 			for i := range 30 {

@@ -70,7 +70,7 @@ func (s *profiles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Amzn-Errortype", "ValidationException")
 		http.Error(w, `{"message":"The model is unsupported for streaming."}`, http.StatusBadRequest)
 	case strings.HasSuffix(name, embed4):
-		fmt.Fprint(w, `{"embeddings":{"float":[[1,0]]}}`)
+		fmt.Fprint(w, `{"embeddings":[[1,0]]}`)
 	default:
 		fmt.Fprintf(w, `{"output":{"message":{"role":"assistant","content":[{"text":%q}]}},"stopReason":"end_turn",
 			"usage":{"inputTokens":1,"outputTokens":1}}`, name)

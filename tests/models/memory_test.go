@@ -56,7 +56,7 @@ func TestMemory_RunRuleset(t *testing.T) {
 		"custom":[{"name":"patient","pattern":"PAT-\\d{6}"}],"deny":[{"name":"project","pattern":"ORCHID"}]}}`))
 	user.Want(t, 201, "PUT", "/v1/tools/tool.find", harness.JSON(`{"tool":{"kind":"search","description":"Finds."}}`))
 	agent := func(id, members string) {
-		user.Want(t, 201, "PUT", "/v1/agents/"+id, harness.JSON(`{"agent":{"name":"A",%s}}`, members))
+		user.Want(t, 201, "PUT", "/v1/agents/"+id, harness.JSON(`{"agent":{"name":"A","memory_owner":"tenant",%s}}`, members))
 	}
 	agent("agt_lookup", `"only_tool":"tool.find"`)
 	user.Want(t, 201, "PUT", "/v1/tools/tool.lookup", harness.JSON(`{"tool":{"kind":"agent","description":"Finds.",

@@ -14,7 +14,7 @@ import (
 //
 // Requirements: B4.
 func TestRedaction_Summary(t *testing.T) {
-	c := newTalk(t, "small", summarizes, `"policy_id":"pol_reversible"`)
+	c := newTalk(t, "small", summarizes, hiding)
 	c.say("I am at +493076543210987.", "")
 	placeholder := regexp.MustCompile(`\[PHONE_[a-z]+\]`).FindString(c.last().raw)
 	c.mu.Lock()

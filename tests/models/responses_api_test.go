@@ -102,7 +102,8 @@ func TestChat_Images(t *testing.T) {
 func TestServedResponses_Reversible(t *testing.T) {
 	t.Parallel()
 	b := connect(t, "vllm")
-	b.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+b.ID, harness.JSON(`{"tenant_update":{"default_policy_id":"pol_reversible"}}`))
+	b.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_wary", harness.JSON(`{"ruleset":{"trust_own_servers":false}}`))
+	b.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+b.ID, harness.JSON(`{"tenant_update":{"default_policy_id":"pol_wary"}}`))
 	b.Play(func(conversation []vendors.Message, _ []string) vendors.Reply {
 		return vendors.Reply{Text: conversation[0].Text}
 	})
