@@ -22,7 +22,8 @@ const (
 	customerPhone   = "+49 30 1234567"
 )
 
-var placeholder = regexp.MustCompile(`\[[A-Z]+_[a-z]{12}\]`)
+// placeholder also matches the form in which a model reads that of an e-mail address.
+var placeholder = regexp.MustCompile(`\[[A-Z]+_[a-z]{12}\]|[a-z]{12}@hidden\.example\.com`)
 
 // crm is a tenant whose agent looks up customers, with its model and its tool.
 type crm struct {
@@ -94,8 +95,9 @@ func newCRM(t *testing.T) *crm {
 		harness.JSON(`{"backend":{"kind":"vllm","url":%q,"key":%q},"tenants":[%q]}`, c.model.URL, c.model.Key, c.ID))
 	c.Want(t, 201, "PUT", "/v1/tools/tool.crm", harness.JSON(`{"tool":{"kind":"http","config":{"url":%q}}}`, c.tool.URL+"/crm"))
 	c.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_open", `{"ruleset":{"redact":[]}}`)
+	c.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_wary", `{"ruleset":{"trust_own_servers":false}}`)
 	for name, members := range map[string]string{
-		"careful": `"policy_id":"pol_reversible","tool_ids":["tool.crm"]`,
+		"careful": `"policy_id":"pol_wary","tool_ids":["tool.crm"]`,
 		"open":    `"policy_id":"pol_open","tool_ids":["tool.crm"]`,
 		"lookup":  `"only_tool":"tool.crm","tool_ids":["tool.crm"]`,
 		"fetcher": `"only_tool":"tool.http.fetch","tool_ids":["tool.http.fetch"]`,
@@ -104,7 +106,7 @@ func newCRM(t *testing.T) *crm {
 		c.Want(t, 201, "PUT", "/v1/tools/tool."+name,
 			harness.JSON(`{"tool":{"kind":"agent","input_schema":{"type":"object"},"config":{"agent_id":"agt_%s"}}}`, name))
 	}
-	c.Want(t, 200, "PUT", "/v1/agents/"+c.Agent, harness.JSON(`{"agent":{"model_ref":%q,"policy_id":"pol_reversible",
+	c.Want(t, 200, "PUT", "/v1/agents/"+c.Agent, harness.JSON(`{"agent":{"model_ref":%q,"policy_id":"pol_wary",
 		"tool_ids":["tool.crm","tool.http.fetch","tool.careful","tool.open","tool.lookup","tool.fetcher"]}}`, c.modelRef()))
 	return c
 }
@@ -195,7 +197,7 @@ func (c *crm) clientTools(t *testing.T) {
 		t.Error("the log doesn't report the mark")
 	}
 
-	c.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+c.ID, `{"tenant_update":{"default_policy_id":"pol_reversible"}}`)
+	c.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+c.ID, `{"tenant_update":{"default_policy_id":"pol_wary"}}`)
 	if got := chat("write "+arguments, false).Str("choices.0.message.tool_calls.0.function.arguments"); got != arguments {
 		t.Errorf("the client got the arguments %s", got)
 	}

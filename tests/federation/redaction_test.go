@@ -19,14 +19,15 @@ func TestRedaction_BoughtAgent(t *testing.T) {
 
 	t.Run("output schema", tr.restoresBySchema)
 	t.Run("notice", func(t *testing.T) {
-		tr.agreed(t, wantNotice(t, tr.buyer, translator, "Acme,https://example.com,zqann@example.com"))
+		tr.agreed(t, wantNotice(t, tr.buyer, translator, "Write to [EMAIL_qhzkrwmtbxpa]"))
 	})
 	t.Run("notice of a question", func(t *testing.T) {
-		wantChatNotice(t, tr.buyer, translator, `/call tool.ask {"question":"Is it https://example.com/zqann@example.com"}`)
+		// With the escape, the question has an address that the request lacks.
+		wantChatNotice(t, tr.buyer, translator, `/call tool.ask {"question":"Is it https://ex\u0061mple.com/zqann@example.com"}`)
 	})
 	t.Run("notice of a local agent", func(t *testing.T) {
 		tr.buyer.Want(t, 201, "PUT", "/v1/agents/agt_local", `{"agent":{"policy_id":"pol_reversible"}}`)
-		wantNotice(t, tr.buyer, "agt_local", "Use a <style> element, and write to zqann@example.com")
+		wantNotice(t, tr.buyer, "agt_local", "Write to [EMAIL_qhzkrwmtbxpa]")
 	})
 	t.Run("the manual's ruleset", tr.hidesCredentials)
 }

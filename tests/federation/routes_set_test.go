@@ -124,7 +124,7 @@ func TestRoutes_Set(t *testing.T) {
 // checkEveryField fails for a field of a route that the routes of this test lack.
 func checkEveryField(t *testing.T, r *editedRoute) {
 	r.reset(t)
-	set := map[string]bool{"updated_at": true, "managed_by": true} // a put sets neither
+	set := map[string]bool{"updated_at": true, "managed_by": true, "targets.binds_schema": true} // a put sets none
 	for path := range r.fields(t) {
 		set[targetPath.ReplaceAllString(path, "targets.")] = true
 	}

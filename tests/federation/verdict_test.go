@@ -123,7 +123,7 @@ func (w *verdictWorld) grantsMissingAgent(t *testing.T) {
 	w.awaitOutput(t, "routes get rte_gone", "globex agent_missing")
 	mentions(t, w.command(t, "peers get globex"), "usable yes", "agent_missing for the route rte_gone", "agents agt_x tools")
 	mentions(t, w.command(t, "routes explain --agent agt_gone"), "verdict agent_missing")
-	w.buyer.Want(t, 400, "POST", "/v1/agents/agt_gone/runs", harness.Body("hi", nil))
+	w.buyer.Want(t, 409, "POST", "/v1/agents/agt_gone/runs", harness.Body("hi", nil))
 
 	check := commandOf(t, w.Nodes[0].Binary, w.Cluster, w.buyer.Root.Key, false, "peers", "check", "globex")
 	mentions(t, squeezed(check), "rte_gone", "does not host the agent agt_gone")

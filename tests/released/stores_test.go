@@ -31,7 +31,7 @@ import (
 // version has a fixture, and so has the newest.
 var storeCommits = map[int]string{
 	1: harness.FirstRelease, 5: harness.SecondRelease, 9: "37a82de0", 14: "1a0dfc2b", 18: "3dcad1ab",
-	19: "988f1a30", 20: "f7e66514", 21: "c7815dd6", 22: "88e2edfe", 23: "7bd43a3e",
+	19: "988f1a30", 20: "f7e66514", 21: "c7815dd6", 22: "88e2edfe", 23: "ff856802",
 }
 
 func fixtureVersions() []int { return slices.Sorted(maps.Keys(storeCommits)) }

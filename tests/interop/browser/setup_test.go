@@ -156,7 +156,7 @@ func TestConsole_FirstSale(t *testing.T) {
 	b.follow("Accept an invitation")
 	b.enter("invitation", invitation, "expect_fingerprint", strings.Repeat("0", 64))
 	b.follow("Pair")
-	b.lacks("main", fingerprint)
+	b.has("main", fingerprint, strings.Repeat("0", 64), "don't copy it from this message")
 	b.review("accept-invitation", false)
 	b.enter("expect_fingerprint", fingerprint)
 	b.follow("Pair")
