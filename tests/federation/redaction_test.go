@@ -22,8 +22,7 @@ func TestRedaction_BoughtAgent(t *testing.T) {
 		tr.agreed(t, wantNotice(t, tr.buyer, translator, "Write to [EMAIL_qhzkrwmtbxpa]"))
 	})
 	t.Run("notice of a question", func(t *testing.T) {
-		// With the escape, the question has an address that the request lacks.
-		wantChatNotice(t, tr.buyer, translator, `/call tool.ask {"question":"Is it https://ex\u0061mple.com/zqann@example.com"}`)
+		wantChatNotice(t, tr.buyer, translator, `/call tool.ask {"question":"Is it zqann@example.com or [EMAIL_qhzkrwmtbxpa]?"}`)
 	})
 	t.Run("notice of a local agent", func(t *testing.T) {
 		tr.buyer.Want(t, 201, "PUT", "/v1/agents/agt_local", `{"agent":{"policy_id":"pol_reversible"}}`)

@@ -50,6 +50,7 @@ func (c *company) buyFromGlobex(t *testing.T, owner *workstation) {
 	invitation := filepath.Join(t.TempDir(), "invitation")
 	_, fingerprint, _ := strings.Cut(owner.want(0, "", "peerings", "create", "--out", invitation), "--expect-fingerprint ")
 	globex.want(0, "acme", "peerings", "accept", "--token-file", invitation, "--expect-fingerprint", fingerprint[:64])
+	cluster.Admin(t, 0).Want(t, 201, "PUT", "/v1/agents/agt_far", `{"agent":{"only_tool":"tool.echo"}}`)
 	globex.want(0, "", "grants", "put", "acme/tnt_main", "--tenant", "tnt_platform", "--agents", "agt_far")
 
 	adminKey := filepath.Join(t.TempDir(), "main.key")
