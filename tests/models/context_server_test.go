@@ -108,7 +108,8 @@ func startContextServer(t *testing.T, tn *harness.Tenant) *contextServer {
 	t.Cleanup(func() { tn.Root.Want(t, 204, "DELETE", "/v1/admin/backends/"+s.backend, nil) })
 	tn.Want(t, 201, "PUT", "/v1/tools/tool.read", harness.JSON(`{"tool":{"kind":"http","config":{"url":%q}}}`, server.URL+"/read"))
 	tn.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_deny",
-		harness.JSON(`{"ruleset":{"files":"allow","deny":[{"name":"codename","pattern":"Zephyr","direction":"in"}]}}`))
+		harness.JSON(`{"ruleset":{"files":"allow","trust_own_servers":false,
+			"deny":[{"name":"codename","pattern":"Zephyr","direction":"in"}]}}`))
 	tn.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_wary", harness.JSON(`{"ruleset":{"trust_own_servers":false}}`))
 	return s
 }
