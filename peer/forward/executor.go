@@ -236,6 +236,10 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 		via = append(via, domain)
 	}
 
+	if accepted := o.AcceptedSchema; accepted != nil && string(accepted.Output) == "null" {
+		accepted.Output = nil
+	}
+
 	return &inbound.Arrival{
 		Inbound: inbound.Inbound{
 			Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting,

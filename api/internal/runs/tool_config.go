@@ -33,13 +33,6 @@ func (h Handler) checkToolConfig(t *agent.Tool) error {
 		return nil
 	}
 
-	var sent struct {
-		Price json.RawMessage `json:"per_call_usd"`
-	}
-	if strictjson.Decode(t.Config, &sent) == nil && string(sent.Price) == "null" {
-		return fault.Invalid("tool.config.per_call_usd", "per_call_usd must be an amount, not blank or null.")
-	}
-
 	wasStored := request.AlreadyIn(func() json.RawMessage {
 		stored, _ := request.StoredOrNil(h.Call, t.ID, h.services.Catalog.GetTool)
 		if stored == nil || stored.Kind != t.Kind {
@@ -48,9 +41,20 @@ func (h Handler) checkToolConfig(t *agent.Tool) error {
 		return redacted(stored).Config
 	}, config)
 
-	return h.Inspect("tool.config", t.Config, config, nil, func(path string, value []byte) bool {
+	err := h.Inspect("tool.config", t.Config, config, nil, func(path string, value []byte) bool {
 		return isUnsetFieldOfOtherKind(path, value) || wasStored(path, value)
 	})
+	if err != nil {
+		return err
+	}
+
+	var sent struct {
+		Price json.RawMessage `json:"per_call_usd"`
+	}
+	if t.Kind == tool.KindA2A && strictjson.Decode(t.Config, &sent) == nil && string(sent.Price) == "null" {
+		return fault.Invalid("tool.config.per_call_usd", "per_call_usd must be an amount, not blank or null.")
+	}
+	return nil
 }
 
 // isUnsetFieldOfOtherKind reports whether a field is empty and belongs to the config of any kind of

@@ -3577,7 +3577,7 @@ components:
           type: object
           description: With the feature `accepted_schema`, the agent's output schema that the origin has accepted. It is empty if the agent had none.
           properties:
-            output_schema: {type: object, additionalProperties: true}
+            output_schema: {type: object, nullable: true, additionalProperties: true}
         refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`. A node applies them to every run with `settlement`.}
         default_deadline: {type: boolean, default: false, description: "With the feature `time_limits`: the buyer hasn't chosen the deadline, so it doesn't count as the buyer's limit."}
         max_timeout_ms: {type: integer, format: int64, minimum: 0, description: "With `default_deadline`: the longest timeout that the origin adopts from `run.extended`. If it is absent or 0, the origin adopts none."}
