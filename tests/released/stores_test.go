@@ -401,12 +401,12 @@ func must(t *testing.T, err error) {
 func checkCustomer(t *testing.T, customer *harness.Client) {
 	t.Helper()
 	defer customer.Close()
-	receipt := "/v1/runs/" + customer.Ask(t, "agt_shop", "hello") + "/receipt"
+	run := "/v1/runs/" + customer.Ask(t, "agt_shop", "hello")
 	var last harness.Answer
 	if !harness.Poll(time.Minute, 50*time.Millisecond, func() bool {
-		last = customer.Do(t, "GET", receipt, nil)
+		last = customer.Do(t, "GET", run+"/receipt", nil)
 		return last.Str("receipt.state") == "agreed"
 	}) {
-		t.Errorf("got the receipt %s, want an agreed one", last.Body)
+		t.Errorf("got the receipt %s of %s, want an agreed one", last.Body, customer.Do(t, "GET", run, nil).Body)
 	}
 }
