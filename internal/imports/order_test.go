@@ -23,7 +23,8 @@ var orders = []order{
 	}},
 	{"agent/run", []string{
 		".", "partner", "internal/trail", "internal/allowance", "internal/state", "internal/note", "internal/byprincipal",
-		"internal/partnerturn", "internal/repeat", "placeholder", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
+		"internal/partnerturn", "internal/repeat", "placeholder", "history", "query", "service",
+		"toolqueue", "chat", "resume", "replay", // the local path
 		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
 	}},
 	{"api/internal", []string{

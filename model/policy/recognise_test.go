@@ -60,7 +60,8 @@ func TestInspect_ChangedPlaceholders(t *testing.T) {
 	}
 
 	for argument, whole := range map[string]bool{"[EMAIL_qhzkrwmtbxpa]": true, "Ann <[EMAIL_qhzkrwmtbxpa]>": false} {
-		if got, want := buyers.inspect(t, argument), (model.KeptPlaceholder{Type: "email", Whole: whole, Given: true}); got == nil || *got != want {
+		want := model.KeptPlaceholder{Type: "email", Whole: whole, Given: true}
+		if got := buyers.inspect(t, argument); got == nil || *got != want {
 			t.Errorf("%s: got %+v, want %+v", argument, got, want)
 		}
 	}

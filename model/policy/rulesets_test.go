@@ -146,7 +146,8 @@ func TestRulesets_List(t *testing.T) {
 	for i := range policy.MaxRulesets {
 		h.mustPut(t, policy.Ruleset{ID: fmt.Sprintf("po%c_%03d", 'k'+i%3, i)}) // sorts before and after pol_default
 	}
-	if _, _, _, err := h.sets.Put(t.Context(), by("tnt_a"), policy.Definition{Ruleset: policy.Ruleset{ID: "pol_more"}}); !fault.Is(err, fault.Conflict) {
+	oneMore := policy.Definition{Ruleset: policy.Ruleset{ID: "pol_more"}}
+	if _, _, _, err := h.sets.Put(t.Context(), by("tnt_a"), oneMore); !fault.Is(err, fault.Conflict) {
 		t.Errorf("one more: %v", err)
 	}
 	for _, limit := range []int{1, 7, want - 1, want, want + 1} {

@@ -100,7 +100,8 @@ func (p purchase) childsQuestion(t *testing.T) {
 	p.acme.put(t, "agt_desk", hostedRef+`,"tool_ids":["tool.curious"]`)
 
 	const question = `{"question":"Is ` + annAddress + ` right?"}`
-	runID := (&market{buyer: p.acme.Client}).order(t, "agt_desk", input(`/call tool.curious {"text":`+jsonOf(t, "/call tool.ask "+question)+`}`))
+	request := input(`/call tool.curious {"text":` + jsonOf(t, "/call tool.ask "+question) + `}`)
+	runID := (&market{buyer: p.acme.Client}).order(t, "agt_desk", request)
 
 	eventually(t, time.Minute, func(ctx context.Context) error {
 		page, err := p.acme.Calls(client.CallFilter{RunID: runID}).Page(ctx, "", 10)

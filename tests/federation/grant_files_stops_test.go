@@ -138,7 +138,10 @@ func (s *salesFiles) refuseBlanks(t *testing.T) {
 	for _, row := range [][2]string{
 		{grant + "offers: [{agent_id: agt_x, terms: {per_run_usd: }}]}", "per_run_usd must not be blank"},
 		{grant + "offers: [{agent_id: agt_x, terms: {per_run_usd: 1, per_million_output_usd: ~}}]}", "per_million_output_usd must be an amount"},
-		{grant + "offers: [{agent_id: agt_x, terms: {}, announced: {from: 2099-03-01, terms: {per_run_usd: null}}}]}", "announced.terms.per_run_usd"},
+		{
+			grant + "offers: [{agent_id: agt_x, terms: {}, announced: {from: 2099-03-01, terms: {per_run_usd: null}}}]}",
+			"announced.terms.per_run_usd",
+		},
 		{grant + "quotas: {budget: }}", "budget must not be blank"},
 		{grant + "quotas: {max_concurrent_runs: }}", "max_concurrent_runs must not be blank"},
 		{"route: {route_id: rte_x, targets: [{organization: acme}], redact: }", "redact must not be blank"},
