@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -139,18 +141,44 @@ func TestUp_TwoOrganisations(t *testing.T) {
 
 	// Without the first node of acme, only that node's own checks fail.
 	d.KillNode(t, d.Org(t, "acme").Nodes[0])
-	onlyItsOwn(t, d.CLI(t, "validate"), acme.Nodes[0].StackID)
+	code, output := validateInElection(t, d, acme)
+	onlyItsOwn(t, code, output, acme.Nodes[0].StackID)
+}
+
+// validateInElection lets validate meet the second node while that has no leader. The first node must be dead.
+func validateInElection(t *testing.T, d *harness.Deployment, org harness.Organization) (code int, output string) {
+	t.Helper()
+	second, third := org.Nodes[1], org.Nodes[2]
+	signal := func(s syscall.Signal) {
+		if err := syscall.Kill(third.Pid, s); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	signal(syscall.SIGSTOP)
+	c := user(t, org, 1)
+	if !harness.Poll(time.Minute, 50*time.Millisecond, func() bool { return c.Do(t, "GET", "/readyz", nil).Status == 503 }) {
+		t.Fatalf("%s is ready without a quorum", second.StackID)
+	}
+
+	validation := starter.Launch(t, d.Dir, d.Env, d.Argv("validate", "--verbose"))
+	harness.Poll(time.Minute, 50*time.Millisecond, func() bool { return strings.Contains(validation.Output(), second.StackID+" /healthz") })
+	signal(syscall.SIGCONT)
+
+	code = validation.Wait(t, harness.UpBound)
+	return code, validation.Output()
 }
 
 // onlyItsOwn checks that a validation reports the five failed health checks of one node and no others: each once as
 // progress and once in the table, and all in a one-line summary.
-func onlyItsOwn(t *testing.T, out harness.Outcome, stackID string) {
+func onlyItsOwn(t *testing.T, code int, output, stackID string) {
 	t.Helper()
-	if out.Code != 1 || !strings.Contains(out.Stderr, "error: validate: 5 of 41 checks failed\n") || strings.Count(out.Stderr, " FAILED: ") != 5 || strings.Contains(out.Stderr, "the last lines") {
-		t.Errorf("validate without %s: exit code %d\n%s", stackID, out.Code, out.Stderr)
+	hasSummary := strings.Contains(output, "error: validate: 5 of 41 checks failed\n")
+	if code != 1 || !hasSummary || strings.Count(output, " FAILED: ") != 5 || strings.Contains(output, "the last lines") {
+		t.Errorf("validate without %s: exit code %d\n%s", stackID, code, output)
 	}
 	failed := 0
-	for line := range strings.Lines(out.Stdout) {
+	for line := range strings.Lines(output) {
 		if !strings.Contains(line, " FAILED ") {
 			continue
 		}
@@ -160,7 +188,7 @@ func onlyItsOwn(t *testing.T, out harness.Outcome, stackID string) {
 		}
 	}
 	if failed != 5 {
-		t.Errorf("without %s, %d checks fail, want 5:\n%s", stackID, failed, out.Stdout)
+		t.Errorf("without %s, %d checks fail, want 5:\n%s", stackID, failed, output)
 	}
 }
 

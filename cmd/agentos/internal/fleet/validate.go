@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,6 +15,10 @@ import (
 
 // checkPatience is the maximum duration of a check.
 const checkPatience = 60 * time.Second
+
+// electionPatience is how long all checks of one validation together wait for nodes that aren't ready.
+// The death of the leader makes the other nodes so until they have elected a new one.
+const electionPatience = 30 * time.Second
 
 // checks runs checks one after another. It continues after a failure, so that the report contains all results.
 type checks struct {
@@ -83,6 +88,7 @@ func (f *Fleet) validate(ctx context.Context, p *phase) error {
 	orgs, r := f.plan.Organizations, p.r
 	p.Total = len(f.plan.nodes())*len(healthPaths) + len(orgs)*len(smokeTests) + (len(orgs)-1)*len(pairTests)
 	c := &checks{p: p, passed: map[string]int{}}
+	readyBy := time.Now().Add(electionPatience)
 	for _, n := range f.plan.nodes() {
 		api, err := f.clientOnce(n.apiURL())
 		if err != nil {
@@ -90,6 +96,9 @@ func (f *Fleet) validate(ctx context.Context, p *phase) error {
 		}
 		for _, path := range healthPaths {
 			if c.run(ctx, &r.Checks, n.StackID+" "+path, func(ctx context.Context) (string, error) {
+				if path == "/readyz" {
+					return "ok", awaitReadiness(ctx, api, readyBy)
+				}
 				_, err := api.Do(ctx, client.Request{Method: http.MethodGet, Path: path})
 				return "ok", err
 			}) {
@@ -126,6 +135,27 @@ func (f *Fleet) validate(ctx context.Context, p *phase) error {
 		return failure
 	}
 	return f.withLog(failure, n, 12)
+}
+
+// awaitReadiness returns why a node isn't ready. Until the deadline, it waits for a node whose store
+// is unavailable, as during an election.
+func awaitReadiness(ctx context.Context, api *client.Client, deadline time.Time) error {
+	return poll(ctx, 100*time.Millisecond, func() (bool, error) {
+		readiness, err := api.Ready(ctx)
+		if err != nil || readiness.Ready() {
+			return true, err
+		}
+
+		var reasons []string
+		for _, name := range slices.Sorted(maps.Keys(readiness.Dependencies)) {
+			if state := readiness.Dependencies[name]; state != "ok" {
+				reasons = append(reasons, state)
+			}
+		}
+
+		mayRecover := readiness.Dependencies["store"] != "ok" && time.Now().Before(deadline)
+		return !mayRecover, fmt.Errorf("the node is not ready: %s", strings.Join(reasons, " "))
+	})
 }
 
 // answering returns org with only the nodes that answer, ordered by the number of health checks they passed. A dead node
