@@ -9,3 +9,4 @@ resources:
 components:
   - image
   # - backups # for a backup target with --dir /mnt/backups
+  # - one-machine # only for a trial: lets all nodes run on one machine

@@ -27,7 +27,14 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # The scheduler spreads the pods over machines and zones, but only while they have no topologySpreadConstraints.
+      # A machine with two voters would take the quorum with it, so a pod waits until it gets a machine of its own.
+      # The scheduler also spreads the pods over zones, but only while they have no topologySpreadConstraints.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: agentos}
       containers:
         - name: node
           image: agentos

@@ -67,10 +67,10 @@ func TestDashboards_StatPanels(t *testing.T) {
 	}
 }
 
-// Any constraint of the pods would switch off the scheduler's spreading over zones.
+// Any spread constraint of the pods would switch off the scheduler's spreading over zones.
 func TestManifests_SpreadOverZones(t *testing.T) {
 	manifest := repositoryFile(t, "deploy/kubernetes/nodes.yaml")
-	if strings.Contains(manifest, "topologyKey:") && !strings.Contains(manifest, "topology.kubernetes.io/zone") {
+	if strings.Contains(manifest, "topologySpreadConstraints:") && !strings.Contains(manifest, "topology.kubernetes.io/zone") {
 		t.Error("got a constraint without zones, want the scheduler's default or a constraint for zones")
 	}
 }
@@ -98,6 +98,7 @@ func TestDeployment_NeededLines(t *testing.T) {
 		"the first key":                 {kubernetes, rollout + `\n.*admin recover`},
 		"new keys while a pod is down":  {kubernetes, rollout + ` && kubectl rollout restart`},
 		"a restore from a file":         {kubernetes, `kubectl wait job agentos-restore .*status.ready.*\n.*kubectl attach`},
+		"one voter for each machine":    {"deploy/kubernetes/nodes.yaml", `requiredDuringScheduling.*\n.*topologyKey: kubernetes.io/hostname`},
 		"clients in other namespaces":   {kubernetes, `names: .*agentos.default.svc`},
 		"a backup that has the history": {"docs/how-to/scale.md", `(?s)backfill as .complete.*\$ pg_dump.*--run-retention`},
 	} {

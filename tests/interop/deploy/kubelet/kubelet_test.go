@@ -169,6 +169,7 @@ func (k liveCluster) install() {
 	clusterFile, commands, _ := strings.Cut(rest, "$ ")
 
 	k.useImage(deploytest.ReleasedVersion)
+	k.Run(deploytest.EnableOneMachine)
 	k.Run("cat >acme.yaml <<END\n" + clusterFile + "END")
 	k.Run("echo " + regexp.MustCompile(`aos_\S+`).FindString(k.follow(commands)) + " >admin.key")
 

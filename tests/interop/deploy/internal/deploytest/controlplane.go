@@ -114,3 +114,6 @@ func (k ControlPlane) AddVolumes(count int, source string) {
 			"capacity": {"storage": "20Gi"}, "accessModes": ["ReadWriteOnce"], %s}}' | kubectl apply --filename -`, i, fmt.Sprintf(source, i)))
 	}
 }
+
+// EnableOneMachine is the guide's step for a trial on a single machine.
+const EnableOneMachine = "sed -i 's/# - one-machine/- one-machine/' deploy/kubernetes/kustomization.yaml"
