@@ -48,7 +48,7 @@ type Federation struct {
 
 // Instances tells apart processes with the same identity. *directory.Directory implements it.
 type Instances interface {
-	AdmitInstance(ctx context.Context, peeringID, stackID, instanceID string) error
+	AdmitInstance(ctx context.Context, peeringID, stackID, instanceID string, issuer []byte) error
 	SeenDuplicates(p *registry.Peering) []string
 }
 
@@ -105,7 +105,9 @@ func (c *call) admitInstance(p *request.CallingPeer) error {
 	if instances == nil {
 		return nil
 	}
-	err := instances.AdmitInstance(c.Context(), p.Peering.ID, p.ID.Name, c.Request.Header.Get(instance.Header))
+
+	issuer := c.Request.TLS.PeerCertificates[0].AuthorityKeyId
+	err := instances.AdmitInstance(c.Context(), p.Peering.ID, p.ID.Name, c.Request.Header.Get(instance.Header), issuer)
 	if c.route.Node && c.Request.Method == http.MethodGet {
 		if seen := instances.SeenDuplicates(&p.Peering); len(seen) > 0 {
 			c.Writer.Header().Set(instance.DuplicatesHeader, strings.Join(seen, ", "))

@@ -79,8 +79,8 @@ func (n *Node) newTunnelServer() *tunnel.Server {
 			m, _ := c.members.Load().Member(stackID)
 			return c.transport.Dial(ctx, m.ClusterAddr, stackID, cluster.Tunnels)
 		},
-		AdmitInstance: func(ctx context.Context, peeringID, stackID, instanceID string) error {
-			return n.federation.peers.AdmitInstance(ctx, peeringID, stackID, instanceID)
+		AdmitInstance: func(ctx context.Context, peeringID, stackID, instanceID string, issuer []byte) error {
+			return n.federation.peers.AdmitInstance(ctx, peeringID, stackID, instanceID, issuer)
 		},
 		Opened: func(peeringID string) { n.federation.peers.RecordCall(peeringID) },
 		Logger: n.log.Named("tunnel"),

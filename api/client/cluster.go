@@ -49,6 +49,8 @@ type ClusterCA struct {
 	// WaitsFor is nil unless a former CA is still trusted. It is given up when all of these have followed, or else at RetiresAt.
 	WaitsFor  *CAFollowers `json:"waits_for"`
 	RetiresAt *time.Time   `json:"retires_at"`
+	// RetiredAcceptedBy are the organisations that still accept a retired CA.
+	RetiredAcceptedBy []string `json:"retired_accepted_by,omitempty"`
 }
 
 // FormerCA is a CA that was replaced.

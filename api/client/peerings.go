@@ -17,6 +17,8 @@ type Peering struct {
 	Fingerprints struct {
 		Ours   string `json:"ours"`
 		Theirs string `json:"theirs"`
+		// OursRetired says that the other side still knows this organisation by a retired CA.
+		OursRetired bool `json:"ours_retired,omitempty"`
 	} `json:"fingerprints"`
 	Exports   []Grant   `json:"exports"` // what they may do here
 	Imports   []Grant   `json:"imports"` // what we may do there

@@ -27,6 +27,16 @@ type CADescription struct {
 	// empty, or else at RetiresAt.
 	WaitsFor  *CAFollowers `json:"waits_for,omitempty"`
 	RetiresAt *time.Time   `json:"retires_at,omitempty"`
+	// RetiredAcceptedBy are the organisations that still accept a retired CA; at most maxBehind.
+	RetiredAcceptedBy []string `json:"retired_accepted_by,omitempty"`
+}
+
+// RetiredCAWarning says which peers of an organisation still accept a retired CA, and how they
+// can trust the present CA, which has the given fingerprint.
+func RetiredCAWarning(organization, fingerprint string, peers []string) string {
+	return fmt.Sprintf("These peers still accept a retired CA: %s. A peer follows by itself once it reaches this cluster. "+
+		"Send trust/ca.crt from a data directory to a peer that doesn't, and have the peer run "+
+		"'agentos peerings trust %s --ca ca.crt --expect-fingerprint %s'.", fault.Enumerate(peers), organization, fingerprint)
 }
 
 // FormerDescription describes a CA that was replaced.
@@ -182,7 +192,24 @@ func (m *Membership) describeCA(c *registry.Cluster, responses states) *CADescri
 		w := m.behindCA(d.Fingerprint, responses)
 		d.WaitsFor, d.RetiresAt = &w, new(since.Add(trust.CertificateLife).UTC())
 	}
+
+	d.RetiredAcceptedBy = m.acceptingRetiredCA(c)
 	return d
+}
+
+// acceptingRetiredCA lists the organisations that still accept a retired CA.
+func (m *Membership) acceptingRetiredCA(c *registry.Cluster) (organizations []string) {
+	retired := c.RetiredFingerprints()
+	if m.o.Peerings == nil || len(retired) == 0 {
+		return nil
+	}
+
+	for _, p := range m.o.Peerings() {
+		if p.AcceptsRetiredCA(retired) && len(organizations) < maxBehind {
+			organizations = append(organizations, p.Organization)
+		}
+	}
+	return organizations
 }
 
 // Readmit returns a new certificate, and the CAs by which nodes are verified now, for a member whose own certificate is of a CA that isn't trusted

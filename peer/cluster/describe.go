@@ -119,6 +119,9 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	d.addWarnings(voters, own.Diverged, states)
 	d.Warnings = append(d.Warnings, m.clockWarnings(states)...)
 	d.Warnings = append(d.Warnings, d.SealKey.warnings()...)
+	if d.CA != nil && len(d.CA.RetiredAcceptedBy) > 0 {
+		d.Warnings = append(d.Warnings, RetiredCAWarning(d.Organization, d.CA.Fingerprint, d.CA.RetiredAcceptedBy))
+	}
 	d.Warnings = append(d.Warnings, eligibility.Warnings(m.setups(states))...)
 
 	if m.o.Warnings != nil {
@@ -302,9 +305,13 @@ func (d *Description) addWarnings(voters int, selfDiverged bool, answers states)
 				"Ask the other members too, because this node may be cut off. If the voters are permanently lost, run "+
 				"'agentos cluster recover' on a surviving node.")
 	case voters > 1 && alive <= voters/2+1 && alive < voters:
+		orReplace := ", replace their machines with 'agentos cluster add HOST'"
+		if d.SealKey != nil && d.SealKey.Next != nil { // which refuses that command
+			orReplace = ""
+		}
 		d.Warnings = append(d.Warnings, fmt.Sprintf("%d of %d voters down; another failure will stop writes. "+
-			"Restart the failed voters, replace their machines with 'agentos cluster add HOST', or remove them with "+
-			"'agentos cluster remove NODE --yes-really'.", voters-alive, voters))
+			"Restart the failed voters%s, or remove them with 'agentos cluster remove NODE --yes-really'.",
+			voters-alive, voters, orReplace))
 	case voters == 2:
 		d.Warnings = append(d.Warnings, "A cluster with two voters can't tolerate a failure: "+d.nextVoter("third"))
 	}

@@ -291,7 +291,8 @@ func (d *SealKeyDescription) warnings() (warnings []string) {
 
 	if d.Next != nil && len(d.Next.WaitsFor) > 0 {
 		warnings = append(warnings, fmt.Sprintf("The old seal key stays in use until these members run with the new key: %s. "+
-			"Run 'agentos cluster rekey' on their machines, or remove them.", fault.Enumerate(d.Next.WaitsFor)))
+			"Run 'agentos cluster rekey' on the machines of those that are alive, and then start or remove the others.",
+			fault.Enumerate(d.Next.WaitsFor)))
 	}
 	if len(d.Exposed) > 0 {
 		warnings = append(warnings, "The leader is still replacing the CA and the gossip key, which a former seal key decrypts.")

@@ -68,6 +68,13 @@ func (m *Membership) secretKey(ctx context.Context, secretID string) (s registry
 	if err != nil || s.RevokedAt != nil {
 		return s, nil, err
 	}
+
+	pending, isPending := m.o.Members.Cluster().SealKeys.Pending()
+	if isPending && trust.GenerationOf(s.Key) == pending.Generation && !m.o.Seal.Holds(pending.Generation) {
+		return s, nil, fault.New(fault.Forbidden, "Member %s lacks the new seal key, to which this node's join secret belongs. "+
+			"Run 'agentos cluster rekey' on the other members; this node then joins.", m.o.Self().StackID)
+	}
+
 	key, err = m.o.Seal.Open(SealedJoin, s.Key)
 	return s, key, err
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/carrier"
-	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -59,7 +58,7 @@ func (p *poller) exchange(ctx context.Context, timeout time.Duration) (*answer, 
 			p.d.o.Refused()
 		}
 		if err == nil {
-			err = p.d.admit(ctx, p.r.id, p.stackID, instance.Process{ID: a.head.Get(instance.Header), Address: p.address})
+			err = p.admitAnswering(ctx, a)
 		}
 		switch {
 		case !errors.Is(err, link.ErrOtherNode):
@@ -115,6 +114,11 @@ func (p *poller) inquire(ctx context.Context) (*answer, error) {
 	if err == nil && !a.unchanged {
 		p.caps, _ = can.Capabilities.Usable() // a check of the peering names what is omitted
 		p.capsTag = a.tag
+
+		p.issuer = nil
+		if authorities := announcedCAs(p.caps.CAs); len(authorities) > 0 {
+			p.issuer = authorities[0].SubjectKeyId
+		}
 	}
 	return a, err
 }

@@ -1,7 +1,9 @@
 package directory
 
 import (
+	"bytes"
 	"context"
+	"crypto/x509"
 	"errors"
 	"net/http"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/peer/trust"
 )
 
 // identifyTries limits the connections that are opened to meet one node behind a load balancer.
@@ -24,14 +27,14 @@ const duplicateIdentity = "duplicate_identity"
 var errDuplicate = errors.New("directory: another process is already running with this node's id")
 
 // AdmitInstance returns an error if another process than the one with this instance id holds the
-// identity of a peer's node. The caller must have authenticated the node. A peer that sends no
-// instance id is admitted.
-func (d *Directory) AdmitInstance(ctx context.Context, peeringID, stackID, instanceID string) error {
-	return d.admit(ctx, peeringID, stackID, instance.Process{ID: instanceID})
+// identity of a peer's node. The caller must have authenticated the node by a certificate, whose
+// authority key id is issuer. A peer that sends no instance id is admitted.
+func (d *Directory) AdmitInstance(ctx context.Context, peeringID, stackID, instanceID string, issuer []byte) error {
+	return d.admit(ctx, peeringID, stackID, instance.Process{ID: instanceID}, issuer)
 }
 
 // admit is AdmitInstance for a process that may have answered at an address.
-func (d *Directory) admit(ctx context.Context, peeringID, stackID string, claimant instance.Process) error {
+func (d *Directory) admit(ctx context.Context, peeringID, stackID string, claimant instance.Process, issuer []byte) error {
 	d.mu.Lock()
 	r := d.relations[peeringID]
 	d.mu.Unlock()
@@ -52,7 +55,7 @@ func (d *Directory) admit(ctx context.Context, peeringID, stackID string, claima
 		}
 		return answering
 	})
-	if err != nil || holder.ID == claimant.ID {
+	if err != nil || holder.ID == claimant.ID || d.isNewCA(r, stackID, issuer) {
 		return err
 	}
 	duplicate := instance.Duplicate{Organization: node.Organization, ClusterID: node.ClusterID, StackID: stackID}
@@ -60,6 +63,33 @@ func (d *Directory) admit(ctx context.Context, peeringID, stackID string, claima
 	return fault.New(fault.Unavailable,
 		"Two processes are running as node %s. If you moved the node, stop the old process and restart the new process.",
 		stackID).With("service", "federation").With("reason", duplicateIdentity)
+}
+
+// isNewCA reports whether a node's stored report doesn't announce the CA with this key id. The holder
+// of the node's identity is then from before that CA, like the copy of a cluster that has replaced its
+// keys after a leak, and must not keep the announcement of that CA out.
+func (d *Directory) isNewCA(r *relation, stackID string, keyID []byte) bool {
+	report, _ := d.report(r, stackID)
+	known := announcedCAs(report.Capabilities.CAs)
+	hasKey := func(ca *x509.Certificate) bool { return bytes.Equal(ca.SubjectKeyId, keyID) }
+
+	return len(keyID) > 0 && len(known) > 0 && !slices.ContainsFunc(known, hasKey)
+}
+
+// announcedCAs returns the certificates of an announcement, which may be nil. The first one signs.
+func announcedCAs(announcement *registry.PeerCAs) []*x509.Certificate {
+	if announcement == nil {
+		return nil
+	}
+
+	authorities, _, _ := trust.ParseBundle([]byte(announcement.Bundle)) // an invalid bundle announces none
+	return authorities
+}
+
+// admitAnswering is admit for the process that has answered a poll.
+func (p *poller) admitAnswering(ctx context.Context, a *answer) error {
+	claimant := instance.Process{ID: a.head.Get(instance.Header), Address: p.address}
+	return p.d.admit(ctx, p.r.id, p.stackID, claimant, p.issuer)
 }
 
 // node returns a known node of a peering, or the zero Peer.

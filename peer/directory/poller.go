@@ -54,7 +54,8 @@ type poller struct {
 	infoTag, capsTag string
 	info             registry.Info
 	caps             registry.Capabilities
-	answered         bool // at least once
+	issuer           []byte // the key id of the CA that signs, according to caps
+	answered         bool   // at least once
 	failures         int
 	awaited          bool // somebody waits for the present poll
 	searches         int  // polls that were made to meet more nodes

@@ -287,5 +287,8 @@ func (s *Service) described(p registry.Peering) *registry.Peering {
 	if s.o.Detachment != nil {
 		p.Detached = s.o.Detachment(p.ID).String()
 	}
+
+	cluster := s.o.Cluster()
+	p.Fingerprints.OursRetired = p.AcceptsRetiredCA(cluster.RetiredFingerprints())
 	return withoutBundle(p)
 }

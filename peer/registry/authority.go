@@ -70,6 +70,17 @@ func (c *Cluster) CAFingerprints() (all []string) {
 	return all
 }
 
+// RetiredFingerprints returns the fingerprints of the CAs that this organisation no longer trusts.
+func (c *Cluster) RetiredFingerprints() (retired []string) {
+	for _, former := range c.FormerCAs {
+		fingerprint, err := trust.BundleFingerprint(former.Certificate)
+		if err == nil && !former.RetiredAt.IsZero() {
+			retired = append(retired, fingerprint)
+		}
+	}
+	return retired
+}
+
 func (c *Cluster) formerCertificates() (all [][]byte) {
 	for i := range c.FormerCAs {
 		all = append(all, c.FormerCAs[i].Certificate)

@@ -73,6 +73,14 @@ type Peering struct {
 type Fingerprints struct {
 	Ours   string `json:"ours"`
 	Theirs string `json:"theirs"`
+	// OursRetired is set for operators if Peering.AcceptsRetiredCA holds. It is not stored.
+	OursRetired bool `json:"ours_retired,omitempty"`
+}
+
+// AcceptsRetiredCA reports whether the other side, as far as is known, still trusts one of the CAs
+// that Cluster.RetiredFingerprints has returned.
+func (p *Peering) AcceptsRetiredCA(retired []string) bool {
+	return p.Live() && !p.IsLocal() && slices.Contains(retired, p.Fingerprints.Ours)
 }
 
 // Live reports whether the peering is in force: active, or suspended and therefore able to become active again. There is at most

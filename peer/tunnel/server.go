@@ -49,7 +49,7 @@ type ServerOptions struct {
 	// Opened is called when a peering has a new tunnel to this member or another. It must not block.
 	Opened func(peeringID string)
 	// AdmitInstance returns an error if another process holds the identity of a peer's node.
-	AdmitInstance func(ctx context.Context, peeringID, stackID, instanceID string) error
+	AdmitInstance func(ctx context.Context, peeringID, stackID, instanceID string, issuer []byte) error
 	Logger        *zap.Logger
 }
 
@@ -174,7 +174,7 @@ func (s *Server) hold(conn *tls.Conn) {
 	defer s.remove(t)
 	refused := s.add(t, h)
 	if refused == "" && s.o.AdmitInstance != nil {
-		if err := s.o.AdmitInstance(s.ctx, t.peeringID, t.stackID, t.instanceID); err != nil {
+		if err := s.o.AdmitInstance(s.ctx, t.peeringID, t.stackID, t.instanceID, shown[0].AuthorityKeyId); err != nil {
 			refused = fault.Of(err).Message
 		}
 	}

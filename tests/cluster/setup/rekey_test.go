@@ -34,7 +34,12 @@ func newTraders(t *testing.T) *traders {
 	}
 	globex.setUp(strings.Replace(createCommand(globex), "acme", "globex", 1))
 	a.awaitVoters(3)
+	return pairTraders(t, []*machine{a, b, c}, globex)
+}
 
+// pairTraders pairs the running clusters of acme and globex, and lets each buy an agent of the other.
+func pairTraders(t *testing.T, members []*machine, globex *machine) *traders {
+	a := members[0]
 	fingerprint := fingerprintIn(a.run("agentos peerings create --out invitation"))
 	globex.run("agentos peerings accept --token-file " + a.home + "/invitation --expect-fingerprint " + fingerprint)
 
@@ -44,7 +49,7 @@ func newTraders(t *testing.T) *traders {
 		companies[seller].run(fmt.Sprintf("agentos offers put agt_%s --to %s --per-run 0.01", seller, buyer))
 		companies[buyer].await(fmt.Sprintf("agentos offers use %s/agt_%[1]s", seller))
 	}
-	return &traders{t: t, members: []*machine{a, b, c}, globex: globex}
+	return &traders{t: t, members: members, globex: globex}
 }
 
 // startLoad buys runs in both directions until the returned function is called. That function fails the

@@ -27,6 +27,10 @@ type rekeyResult struct {
 	// OldNodeKeys are the members that have been down since the switch.
 	OldNodeKeys   []string `json:"old_node_keys"`
 	CAFingerprint string   `json:"ca_fingerprint,omitempty"`
+	// RetiredAcceptedBy are the organisations that still accept the former CA.
+	RetiredAcceptedBy []string `json:"retired_accepted_by,omitempty"`
+
+	organization string
 }
 
 // reportRekey waits until the replacement has ended or needs the operator, and prints its state.
@@ -86,8 +90,10 @@ func rekeyState(view *client.Cluster, sent cluster.RekeyResponse, self string) (
 
 	r.Complete = len(key.Exposed) == 0
 	r.OldNodeKeys = key.OldNodeKeys
+	r.organization = view.Organization
 	if view.CA != nil {
 		r.CAFingerprint = view.CA.Fingerprint
+		r.RetiredAcceptedBy = view.CA.RetiredAcceptedBy
 	}
 	return r, r.Complete && !isSwitching, nil
 }
@@ -110,6 +116,10 @@ func (s *session) printRekey(r rekeyResult) error {
 
 	for _, stackID := range r.OldNodeKeys {
 		s.say("warning: %s is down, so its old private key still admits it; start it, or remove it", cli.Escape(stackID))
+	}
+	if len(r.RetiredAcceptedBy) > 0 {
+		warning := cluster.RetiredCAWarning(r.organization, r.CAFingerprint, r.RetiredAcceptedBy)
+		s.say("warning: %s", cli.Escape(warning))
 	}
 	if s.a.Output == "json" {
 		return nil

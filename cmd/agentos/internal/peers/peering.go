@@ -255,7 +255,11 @@ func peeringRows(t *cli.Table, p *client.Peering, offers []client.Offer) {
 		t.Row("problem", p.Detached)
 	}
 	t.Row("their fingerprint", p.Fingerprints.Theirs)
-	t.Row("our fingerprint", p.Fingerprints.Ours)
+	if p.Fingerprints.OursRetired {
+		t.Row("our fingerprint", p.Fingerprints.Ours+" (retired, but the peer still accepts it; see agentos cluster status)")
+	} else {
+		t.Row("our fingerprint", p.Fingerprints.Ours)
+	}
 	t.Row("their addresses", p.Addresses)
 	t.Row("created", p.CreatedAt)
 	introductionRows(t, p)
