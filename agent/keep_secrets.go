@@ -44,6 +44,9 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 		c.unseal(&before)
 	}
 	stored, config, kept := membersOf(before.Config), maps.Clone(sent), ""
+	if oauth := maskClient(stored["oauth"]); oauth != nil { // keepURL has restored token_url
+		shown["oauth"] = oauth
+	}
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
 		if isSecretMember(t.Kind, name) && strictjson.Equal(sent[name], shown[name]) && !strictjson.Equal(shown[name], stored[name]) {
 			if name == "oauth" && found.usesOAuthMember() && bytes.Equal(before.Config, found.Config) {
@@ -60,7 +63,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 		shown["url"] = stored["url"]
 	}
 	if sent["oauth"] != nil { // a new secret goes where the former went
-		sent["oauth"] = maskOAuth(sent["oauth"])
+		sent["oauth"] = maskClient(sent["oauth"])
 	}
 	for _, harmless := range []string{
 		"signing_secret", "headers", "timeout_ms", "tools", "max_data_classification", "failed_is_crash",

@@ -28,17 +28,20 @@ func destinationOf(t *Tool) (d destination) {
 	return d
 }
 
-// keepURL replaces the masks in t's URL by the stored secrets, unless those would then go elsewhere. Like
+// keepURL replaces the masks in t's URLs by the stored secrets, unless those would then go elsewhere. Like
 // KeepSecrets, it gives by a precondition.
 func (c *Catalog) keepURL(ctx context.Context, by *tenancy.Actor, t *Tool) error {
 	sent := destinationOf(t)
-	if !mask.InURL(sent.URL) {
+	masksURL := mask.InURL(sent.URL)
+	masksTokenURL := mask.InURL(sent.OAuth.TokenURL)
+	if !masksURL && !masksTokenURL {
 		return nil
 	}
 
-	refusal := fault.Invalid("tool.config.url",
-		"config.url must have the real secret in place of %q, because the tool is new, or its kind, host, path, "+
-			"secret parameters or authorization server have changed.", ShownSecret)
+	refusal := errMasked("config.url")
+	if !masksURL {
+		refusal = errMasked("config.oauth.token_url")
+	}
 
 	stored, _, err := c.tools.Get(ctx, storage.Read{Consistency: storage.Linearizable}, by.Auth.TenantID, t.ID)
 	if fault.Is(err, fault.NotFound) {
@@ -54,20 +57,33 @@ func (c *Catalog) keepURL(ctx context.Context, by *tenancy.Actor, t *Tool) error
 	}
 
 	before := destinationOf(stored)
-	address, restored := mask.RestoreURL(sent.URL, before.URL)
-	if !restored || t.Kind != stored.Kind || sent.OAuth != before.OAuth {
-		return refusal
-	}
-
-	members, err := rawjson.Members(t.Config)
-	for i := range members {
-		if members[i].Name == "url" {
-			members[i].Value = rawjson.Quote(address)
+	if masksTokenURL {
+		address, restored := mask.RestoreURL(sent.OAuth.TokenURL, before.OAuth.TokenURL)
+		if !restored {
+			return errMasked("config.oauth.token_url")
 		}
+
+		sent.OAuth.TokenURL = address
+		oauth := withMember(membersOf(t.Config)["oauth"], "token_url", rawjson.Quote(address))
+		t.Config = withMember(t.Config, "oauth", oauth)
 	}
 
-	t.Config = rawjson.Object(members)
+	if masksURL {
+		address, restored := mask.RestoreURL(sent.URL, before.URL)
+		if !restored || t.Kind != stored.Kind || sent.OAuth != before.OAuth {
+			return refusal
+		}
+		t.Config = withMember(t.Config, "url", rawjson.Quote(address))
+	}
+
 	t.openedFrom = stored.openedFrom
 	by.Editions = cmp.Or(by.Editions, tenancy.Edition(stored.UpdatedAt))
-	return err
+	return nil
+}
+
+// errMasked refuses a mask at a path of the tool that stands for no stored secret.
+func errMasked(path string) error {
+	return fault.Invalid("tool."+path,
+		"%s must have the real secret in place of %q, because the tool is new, or its kind, host, path, "+
+			"secret parameters or authorization server have changed.", path, ShownSecret)
 }

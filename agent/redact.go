@@ -72,7 +72,28 @@ func maskHeaders(value json.RawMessage) json.RawMessage {
 	return masked
 }
 
+// maskOAuth is maskClient, and also masks the keys in the URL of the token endpoint.
 func maskOAuth(value json.RawMessage) json.RawMessage {
+	masked := maskClient(value)
+	if address := maskURL(membersOf(masked)["token_url"]); address != nil {
+		return withMember(masked, "token_url", address)
+	}
+	return masked
+}
+
+// withMember returns an object with another value in one of its members.
+func withMember(object json.RawMessage, name string, value json.RawMessage) json.RawMessage {
+	members, _ := rawjson.Members(object) // the caller has found the member
+	for i := range members {
+		if members[i].Name == name {
+			members[i].Value = value
+		}
+	}
+	return rawjson.Object(members)
+}
+
+// maskClient masks the client's secrets in config.oauth. It returns nil if that is no object.
+func maskClient(value json.RawMessage) json.RawMessage {
 	members := membersOf(value)
 	if members == nil {
 		return nil

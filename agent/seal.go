@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/internal/urlkey"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -89,7 +90,9 @@ func SealTool(seal credential.Seal, t *Tool, oauthBinding func(*Tool) string) (*
 		secrets.values[cardPosition] = rawjson.Quote(t.Card.URL)
 		sealed.Card = t.Card.masked()
 	}
-	if oauthBinding != nil && slices.Contains(secrets.names, "url") {
+
+	masksURL := slices.Contains(secrets.names, "url") || urlkey.HasKey(destinationOf(t).OAuth.TokenURL)
+	if oauthBinding != nil && masksURL {
 		sealed.OAuthBinding = oauthBinding(t)
 	}
 

@@ -17,13 +17,23 @@ import (
 
 func (n *Node) openToolSealing() {
 	task := toolseal.Start(toolseal.Options{
-		Store:     n.w.store,
-		Commands:  n.w.commands.toolSeal,
-		Seal:      n.toolSeal(),
-		CheckKeys: n.checkSealKeys,
-		Logger:    n.log.Named("tool"),
+		Store:      n.w.store,
+		Commands:   n.w.commands.toolSeal,
+		Seal:       n.toolSeal(),
+		CheckKeys:  n.checkSealKeys,
+		URLRecords: n.urlRecords,
+		Logger:     n.log.Named("tool"),
 	})
 	n.down.close("sealing of tools", task.Close)
+}
+
+// urlRecords implements toolseal.Options.URLRecords.
+func (n *Node) urlRecords(tenantIDs []string) []string {
+	prefixes := []string{n.w.commands.backend.Prefix()}
+	for _, tenantID := range tenantIDs {
+		prefixes = append(prefixes, n.w.commands.webhook.Prefix(tenantID))
+	}
+	return prefixes
 }
 
 // toolSeal returns the node's seal key, or nil.

@@ -26,6 +26,7 @@ type Commands struct {
 	tools *tenancy.Table[agent.Tool]
 
 	seal       storage.Call[sealArgs, struct{}]
+	sealURL    storage.Call[sealURLArgs, struct{}]
 	maskResult storage.Call[string, struct{}]
 	finish     storage.Call[uint64, struct{}]
 }
@@ -35,6 +36,7 @@ type Commands struct {
 func Define(reg *storage.Registry, catalog *agent.Commands) *Commands {
 	c := &Commands{tools: catalog.ToolTable()}
 	c.seal = storage.Define(reg, "tool.seal", c.evalSeal)
+	c.sealURL = storage.Define(reg, "url.seal", evalSealURL)
 	c.maskResult = storage.Define(reg, "tool.seal.result", evalMaskResult)
 	c.finish = storage.Define(reg, "tool.seal.finish", evalFinish)
 

@@ -20,7 +20,7 @@ import (
 // keyInterval is how often a waiting round asks whether the members have the seal key.
 const keyInterval = 2 * time.Second
 
-// Options configures the task. Store, Commands and CheckKeys are required.
+// Options configures the task. All but Logger are required.
 type Options struct {
 	Store    storage.Store
 	Commands *Commands
@@ -29,7 +29,9 @@ type Options struct {
 	// CheckKeys returns an error unless Seal is the cluster's key, and all members have it. A wrong key
 	// would destroy the secrets.
 	CheckKeys func(context.Context) error
-	Logger    *zap.Logger
+	// URLRecords returns the prefixes of the records, other than tools, that have a urlkey.Stored.
+	URLRecords func(tenantIDs []string) []string
+	Logger     *zap.Logger
 }
 
 // Start registers the leader's task with the store, which must not have been started. It must be closed.
@@ -95,7 +97,7 @@ func (s *sealer) requestedRound(ctx context.Context) (round uint64, err error) {
 	return round, err
 }
 
-// sealAll seals the tools of all tenants, and reports whether none has failed.
+// sealAll seals the URLs and the tools of all tenants, and reports whether none has failed.
 func (s *sealer) sealAll(ctx context.Context) (complete bool, err error) {
 	var tenantIDs []string
 	err = s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
@@ -106,7 +108,10 @@ func (s *sealer) sealAll(ctx context.Context) (complete bool, err error) {
 		return false, err
 	}
 
-	complete = true
+	if complete, err = s.sealURLs(ctx, tenantIDs); err != nil {
+		return false, err
+	}
+
 	for _, tenantID := range tenantIDs {
 		tools, err := s.unsealedTools(ctx, tenantID)
 		if err != nil {

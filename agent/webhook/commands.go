@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
@@ -91,7 +92,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putDone, error) {
 		deleteDeliveries(tx, a.TenantID, a.Webhook.ID)
 	}
 	tx.Set(anyKey(a.TenantID), nil)
-	created, err := c.table.Put(tx, a.By, &a.Webhook, map[string]any{"url": a.Webhook.URL})
+	created, err := c.table.Put(tx, a.By, &a.Webhook, map[string]any{"url": mask.URL(a.Webhook.URL)})
 	if err != nil {
 		return putDone{}, err
 	}

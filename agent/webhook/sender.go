@@ -117,6 +117,10 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http
 		return nil, fault.New(fault.Unavailable,
 			"Failed to decrypt the webhook's secret; delete the webhook and create it again.").Because(err)
 	}
+	address, err := w.storedURL().Open(s.o.Seal, s.o.Commands.table.Key(w.TenantID, w.ID))
+	if err != nil {
+		return nil, err
+	}
 	body, err := json.Marshal(struct {
 		Type      string    `json:"type"`
 		Timestamp time.Time `json:"timestamp"`
@@ -127,7 +131,7 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http
 	}
 	ctx, cancel := context.WithTimeout(connlimit.WithOwner(ctx, w.TenantID), answerIn)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
 	if err != nil {
 		return nil, fault.New(fault.InvalidRequest, "Cannot deliver the webhook: its URL can't be parsed.").Because(err)
 	}

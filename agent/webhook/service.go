@@ -14,6 +14,8 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/mask"
+	"github.com/nexixai/agentos/internal/urlkey"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
@@ -76,16 +78,33 @@ func shown(f *stored) *Webhook {
 
 // Put creates a webhook, whose secret is then in the result, or replaces the one with its id, which keeps its secret and is active again.
 func (s *Service) Put(ctx context.Context, by tenancy.Actor, w Webhook) (_ *Webhook, created bool, index uint64, err error) {
-	if err := s.Check(ctx, by, &w); err != nil {
+	keepsKey := mask.InURL(w.URL)
+	former, sealsURLs, err := s.check(ctx, by.Auth.TenantID, &w)
+	if err != nil {
 		return nil, false, 0, err
 	}
+	if keepsKey { // the put must not bring back a key that is replaced meanwhile
+		by.Editions = cmp.Or(by.Editions, tenancy.Edition(former.UpdatedAt))
+	}
+
+	address := urlkey.Stored{URL: w.URL}
+	if sealsURLs {
+		address, err = former.storedURL().Replace(s.o.Seal, s.o.Commands.table.Key(w.TenantID, w.ID), w.URL)
+		if err != nil {
+			return nil, false, 0, err
+		}
+	}
+	w.URL = address.URL
+
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // never fails: it crashes the process instead
 	sealed, err := s.o.Seal.Seal(purpose(w.TenantID, w.ID), key[:])
 	if err != nil {
 		return nil, false, 0, err
 	}
-	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForTenant(), Webhook: stored{w, sealed}})
+
+	args := putArgs{By: by.ForTenant(), Webhook: stored{Webhook: w, Sealed: sealed, SealedURL: address.Sealed}}
+	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, false, index, err
 	}
@@ -95,17 +114,24 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, w Webhook) (_ *Webh
 	return &done.Webhook, done.Created, index, nil
 }
 
-// Check validates w as Put does, and changes it to the form in which it would be stored.
-func (s *Service) Check(_ context.Context, by tenancy.Actor, w *Webhook) error {
-	w.TenantID = by.Auth.TenantID
+// check validates w, fills in its defaults, and restores the keys that its URL has masked. It returns
+// the results of latest.
+func (s *Service) check(ctx context.Context, tenantID string, w *Webhook) (former *stored, sealsURLs bool, err error) {
+	w.TenantID = tenantID
 	if err := w.normalize(); err != nil {
-		return err
+		return nil, false, err
 	}
 	if s.o.Seal == nil {
-		return fault.New(fault.Unavailable,
+		return nil, false, fault.New(fault.Unavailable,
 			"Failed to encrypt the webhook's secret: this node has no seal key. Send the request to another node.").With("service", "seal")
 	}
-	return nil
+
+	if former, sealsURLs, err = s.latest(ctx, tenantID, w.ID); err != nil {
+		return nil, false, err
+	}
+
+	w.URL, err = former.storedURL().Restore(s.o.Seal, s.o.Commands.table.Key(tenantID, w.ID), "webhook.url", w.URL)
+	return former, sealsURLs, err
 }
 
 // Warnings returns why deliveries to w would be refused.

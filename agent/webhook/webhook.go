@@ -59,6 +59,8 @@ const (
 type stored struct {
 	Webhook
 	Sealed []byte `json:"sealed_secret"`
+	// SealedURL is that of a urlkey.Stored.
+	SealedURL []byte `json:"sealed_url,omitempty"`
 }
 
 // normalize fills in defaults and validates w. Errors name the field.

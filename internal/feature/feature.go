@@ -47,6 +47,9 @@ const TargetProtections Feature = 23
 // with which a sold run was admitted.
 const AcceptedSchemas Feature = 23
 
+// SealedURLs covers the keys in the URLs of webhooks and model backends, which are masked and sealed.
+const SealedURLs Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

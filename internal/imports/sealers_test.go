@@ -21,6 +21,7 @@ var sealers = map[string]string{
 	"backup/targets.go":                   "listed: backup_target",
 	"cmd/agentos/internal/install/add.go": "exempt: a set-up token has a key of its own, and ends",
 	"internal/credential/credential.go":   "listed: tool_tokens, tool_clients, personal_logins, issuer",
+	"internal/urlkey/urlkey.go":           "listed: webhook_url, backend_url",
 	"model/backend/connect.go":            "listed: backend_key",
 	"model/backend/headers.go":            "listed: backend_headers",
 	"node/credentials.go":                 "exempt: the leader replaces the CA and the gossip key",

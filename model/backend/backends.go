@@ -139,6 +139,10 @@ func (b *Backends) Connected() *model.Connected { return b.current.Load() }
 
 // start makes a backend usable. raw is its record as stored.
 func (b *Backends) start(r Record, raw []byte) (*opened, error) {
+	if whole, err := b.openURL(&r); err == nil { // otherwise every call fails with that error
+		r.URL = whole
+	}
+
 	isLocked := !b.canUnseal(&r)
 	p, err := b.provider(&r)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -71,7 +72,7 @@ type putResult struct {
 
 func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error) {
 	r := a.Record
-	details := map[string]any{"kind": r.Kind, "url": r.URL}
+	details := map[string]any{"kind": r.Kind, "url": mask.URL(r.URL)}
 	if len(r.extraBodies()) > 0 {
 		details["extra_body"] = true // without the values, which only platform administrators may read
 	}

@@ -17,7 +17,9 @@ import (
 
 	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
@@ -43,6 +45,7 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	}
 	var rec, old *Record
 	var moved, warnings, others []string
+	var sealsURLs bool
 	owners := ownership{r.Owners, r.Exclusive}
 	err := b.o.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) (err error) {
 		if old, err = b.o.Commands.get(s, name); err != nil {
@@ -52,6 +55,12 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 			return err
 		}
 		if rec, err = r.record(name); err != nil {
+			return err
+		}
+		if rec.URL, err = storedURL(old).Restore(b.o.Seal, backendKeys+name, "backend.url", rec.URL); err != nil {
+			return err
+		}
+		if sealsURLs, err = feature.SealedURLs.IsOn(s); err != nil {
 			return err
 		}
 
@@ -84,6 +93,12 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	}
 	unlisted := b.unlistedWarnings(ctx, rec, models)
 	rec.First = b.firstAfterPut(rec, old, models)
+	if sealsURLs {
+		if err := b.sealURL(rec, old); err != nil {
+			return nil, 0, err
+		}
+	}
+
 	args := putArgs{By: actor.ForTenant(), Record: *rec, Tenants: tenants, Owners: owners}
 	done, index, err := b.o.Commands.put.Do(ctx, b.o.Store, id.New(id.Command), args)
 	if err != nil {
@@ -173,7 +188,7 @@ func (b *Backends) ask(ctx context.Context, rec *Record) (models []model.Info, w
 		}
 		if found, err2 := b.list(ctx, &other); err2 == nil {
 			warnings = append(warnings, fmt.Sprintf("No models were found at %s, so the working URL %s was stored instead.",
-				rec.URL, other.URL))
+				mask.URL(rec.URL), mask.URL(other.URL)))
 			rec.URL, models, err = other.URL, found, nil
 		}
 	}
@@ -219,6 +234,7 @@ func noSuchPath(err error) bool {
 
 // explain says what an operator can do about a server that doesn't list its models.
 func explain(rec *Record, err error) error {
+	address := mask.URL(rec.URL)
 	reason := reasonOf(err)
 	r, refused := errors.AsType[*transport.Refusal](err)
 	switch {
@@ -226,36 +242,36 @@ func explain(rec *Record, err error) error {
 		return err
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fault.Invalid("backend.url",
-			"Cannot save the backend: the server at %s uses plain HTTP; change https:// to http:// in the URL.", rec.URL).Because(err)
+			"Cannot save the backend: the server at %s uses plain HTTP; change https:// to http:// in the URL.", address).Because(err)
 	case refused && r.Status == http.StatusBadRequest && strings.HasPrefix(rec.URL, "http://") && strings.Contains(reason, "HTTPS"):
 		return fault.Invalid("backend.url",
-			"Cannot save the backend: the server at %s requires HTTPS; change http:// to https:// in the URL.", rec.URL).Because(err)
+			"Cannot save the backend: the server at %s requires HTTPS; change http:// to https:// in the URL.", address).Because(err)
 	case refused && r.Status == http.StatusUnauthorized && !rec.hasKey():
 		return fault.Invalid("backend.key", "Cannot save the backend: %s requires an API key%s; set key or key_file.",
-			rec.URL, reason).Because(err)
+			address, reason).Because(err)
 	case refused && (r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden || r.Status == http.StatusBadRequest):
-		return fault.Invalid("backend.key", "Cannot save the backend: %s rejected the API key%s.", rec.URL, reason).Because(err)
+		return fault.Invalid("backend.key", "Cannot save the backend: %s rejected the API key%s.", address, reason).Because(err)
 	case refused && (r.Status == http.StatusServiceUnavailable || r.Status == http.StatusTooManyRequests):
 		return fault.New(fault.Unavailable,
 			"Cannot save the backend: %s is not ready%s. Retry later; loading a model can take minutes.",
-			rec.URL, reason).With("service", rec.Name).With("reason", "not_ready").Because(err)
+			address, reason).With("service", rec.Name).With("reason", "not_ready").Because(err)
 	case noSuchPath(err):
 		return fault.Invalid("backend.url", "Cannot save the backend: %s returned no model list%s. %s",
-			rec.URL, reason, pathOf(rec.Kind)).Because(err)
+			address, reason, pathOf(rec.Kind)).Because(err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return fault.New(fault.Timeout, "Cannot save the backend: %s didn't list its models within %v.",
-			rec.URL, askTimeout).With("service", rec.Name).Because(err)
+			address, askTimeout).With("service", rec.Name).Because(err)
 	}
 	if _, invalid := errors.AsType[*tls.CertificateVerificationError](err); invalid {
 		return fault.New(fault.Unavailable,
 			"Cannot save the backend: failed to verify the certificate of %s%s. Provide the server's CA certificate in ca_pem "+
 				"(--server-ca-file).",
-			rec.URL, reason).
+			address, reason).
 			With("service", rec.Name).Because(err)
 	}
 	return fault.New(fault.Unavailable,
 		"Cannot save the backend: failed to list the models at %s%s. Check that the server is running and reachable from this node.",
-		rec.URL, reason).
+		address, reason).
 		With("service", rec.Name).Because(err)
 }
 

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -27,11 +28,11 @@ func (b *Backends) provider(r *Record) (model.Provider, error) {
 		IdleTimeout: time.Duration(r.IdleTimeoutMS) * time.Millisecond, Transport: b.o.Transport,
 		ExtraBodies: r.extraBodies(),
 	}
-	var err error
-	if o.Key, err = b.key(r); err == nil {
-		o.Header, err = b.openHeaders(r)
-	}
-	if cause := err; cause != nil {
+	var keyErr, headersErr error
+	_, urlErr := b.openURL(r)
+	o.Key, keyErr = b.key(r)
+	o.Header, headersErr = b.openHeaders(r)
+	if cause := cmp.Or(urlErr, keyErr, headersErr); cause != nil {
 		o.Key = func(context.Context, *transport.RefusedKey) (string, error) { return "", cause }
 	}
 	with := *r
@@ -68,15 +69,13 @@ func (b *Backends) canUnseal(r *Record) bool {
 		}
 	}
 
-	_, err := b.openHeaders(r)
-	return err == nil
+	_, urlErr := b.openURL(r)
+	_, headersErr := b.openHeaders(r)
+	return urlErr == nil && headersErr == nil
 }
 
 func (b *Backends) hasCredentials(r *Record) bool {
-	if _, err := b.key(r); err != nil {
-		return false
-	}
-	if _, err := b.openHeaders(r); err != nil {
+	if _, err := b.key(r); err != nil || !b.canUnseal(r) {
 		return false
 	}
 	if r.KeyFile == "" || b.o.Keys[r.Name] != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -51,8 +52,13 @@ func IsKeyPlace(key string) bool {
 }
 
 func describe(r *Record) *Description {
+	address := r.URL
+	if r.SealedURL != nil {
+		address = mask.URL(address)
+	}
+
 	d := &Description{
-		Name: r.Name, Kind: r.Kind, URL: r.URL, Region: r.Region, Source: "connected", Key: "none", KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS,
+		Name: r.Name, Kind: r.Kind, URL: address, Region: r.Region, Source: "connected", Key: "none", KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS,
 		Settings: r.Models, Models: []model.Info{}, CreatedAt: &r.CreatedAt, UpdatedAt: &r.UpdatedAt,
 		KeyCommand: r.KeyCommand, HeaderNames: r.HeaderNames, CAPEM: r.CAPEM, Tenants: r.Tenants, Exclusive: r.Exclusive,
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// Secrets lists the keys and the headers of the stored backends. A key from a file or a command counts as
-// exposed, because the cluster can't know when that key was replaced.
+// Secrets lists the keys, the headers and the secret URLs of the stored backends. A key from a file or a
+// command counts as exposed, because the cluster can't know when that key was replaced.
 func (c *Commands) Secrets(r storage.Reader, exposes secret.Exposure) (listed []secret.Listed, err error) {
 	err = c.table.Each(r, "", func(v *Record) {
 		add := func(kind string, isExposed bool, replace string) {
@@ -20,6 +20,9 @@ func (c *Commands) Secrets(r storage.Reader, exposes secret.Exposure) (listed []
 		}
 		if v.Headers != nil {
 			add("backend_headers", exposes(v.Headers), fmt.Sprintf("agentos models put %s --header-file FILE", v.Name))
+		}
+		if v.SealedURL != nil {
+			add("backend_url", exposes(v.SealedURL), fmt.Sprintf("agentos models put %s --url URL", v.Name))
 		}
 		if v.KeyFile != "" || v.KeyCommand != "" {
 			add("backend_key_source", true, "replace the key in its file, or behind its command, on each node")

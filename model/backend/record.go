@@ -20,7 +20,9 @@ import (
 type Record struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"`
-	URL  string `json:"url"`
+	// URL and SealedURL are stored as a urlkey.Stored. The URL of an open backend is whole.
+	URL       string `json:"url"`
+	SealedURL []byte `json:"sealed_url,omitempty"`
 	// Region is where the models run, for kinds whose URL depends on it.
 	Region string `json:"region,omitempty"`
 	// Key is the key, encrypted with the cluster's seal key. KeyFile is the path of a file with the key, on every node.

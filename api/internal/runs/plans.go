@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api/internal/request"
 	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -154,10 +155,12 @@ func (h Handler) webhookPlanner() *request.PutPlanner[webhook.Webhook, webhook.W
 		Set:       func(w *webhook.Webhook) string { return w.ManagedBy },
 		ManagedBy: func(w *webhook.Webhook) *string { return &w.ManagedBy },
 		Compare: func(w webhook.Webhook) (before, after *webhook.Webhook, err error) {
-			if err = webhooks.Check(h.Context(), h.Actor(), &w); err == nil {
-				before, err = request.StoredOrNil(h.Call, w.ID, webhooks.Get)
-			}
+			before, err = webhooks.Plan(h.Context(), h.Auth.TenantID, &w)
 			return before, &w, err
+		},
+		Mask: func(w webhook.Webhook) *webhook.Webhook {
+			w.URL = mask.URL(w.URL)
+			return &w
 		},
 		Effects: func(before, _ *webhook.Webhook, _ []jsondiff.Change) []string {
 			if before.Status != webhook.Paused {

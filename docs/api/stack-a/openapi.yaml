@@ -9062,7 +9062,7 @@ components:
           type: object
           required: [url]
           properties:
-            url: {type: string, maxLength: 2048, description: An absolute http or https address. Private ones need the operator's permission.}
+            url: {type: string, maxLength: 2048, description: "An absolute http or https address. Private ones need the operator's permission. Responses mask a key in its query or path, and a put keeps a key that it sends masked."}
             events:
               type: array
               x-agentos-empty: omitted
@@ -9997,6 +9997,7 @@ components:
             members: {type: array, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "Members without a certificate of it, also those that don't answer."}
             peerings: {type: array, maxItems: 100, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "Active peerings whose other side hasn't said yet that it knows it."}
         retires_at: {type: string, format: date-time, pattern: "Z$"}
+        retired_accepted_by: {type: array, maxItems: 100, items: {type: string}, description: "The organisations whose peering, as far as is known, still accepts a retired CA. Missing if there are none."}
     CARotation:
       type: object
       properties:

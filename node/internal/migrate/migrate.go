@@ -32,6 +32,8 @@ func Declare(reg *storage.Registry, agents *agent.Commands) {
 		{Version: 22, Apply: model.DropBillingIDs},
 		// From this version on, the secrets in URLs are sealed too.
 		{Version: 22, Apply: toolseal.Request},
+		// From this version on, so are those in the URLs of token endpoints, webhooks and model backends.
+		{Version: 23, Apply: toolseal.Request},
 	} {
 		reg.Declare(migration)
 	}

@@ -55,8 +55,12 @@ func TestChat_Values(t *testing.T) {
 			if _, err := s.TryJournal(runID, 15*time.Minute); err != nil {
 				t.Fatal(err)
 			}
-			if s.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.output.value."+e.field) == e.value {
+
+			got := s.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.output.value." + e.field)
+			if got == e.value {
 				right[policyID]++
+			} else {
+				t.Logf("%s: got %q, want %q", policyID, got, e.value)
 			}
 		}
 	}

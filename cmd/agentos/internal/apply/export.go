@@ -27,7 +27,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 		Long: `Write the tenant's rulesets, tools, agents, routes, schedules, webhooks and grants as files that "agentos apply"
 reads. A grant has its offers; those to customers and departments are left out.
 A node never returns a secret, so each is written as {from_env: NAME}. So is the URL of a tool or a webhook that
-contains one; "agentos webhooks get" shows a webhook's. No file is overwritten.
+contains one. No file is overwritten.
 
 "agentos tenants export" writes all of a tenant's data instead, including its runs.`,
 		Example: "  agentos export desk", Args: cli.ExactArgs(1, "one directory"),

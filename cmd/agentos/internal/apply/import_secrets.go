@@ -37,7 +37,7 @@ func nameVariables(all []*Definition) {
 
 			if f.isWholeURL() {
 				d.object.hidden = append(d.object.hidden, *f)
-			} else if d.Noun == nounTool {
+			} else if d.hasMasks() {
 				d.variables[f.path] = variable
 			}
 			return nil
@@ -45,20 +45,23 @@ func nameVariables(all []*Definition) {
 	}
 }
 
+// hasMasks reports whether an export of this kind has masks in place of secrets.
+func (d *Definition) hasMasks() bool { return d.Noun == nounTool || d.Noun == nounWebhook }
+
 // isWholeURL reports whether f is a URL in which a node has masked nothing.
 func (f *field) isWholeURL() bool {
 	return f.typ == urlField && !mask.InURL(decoded[string](f.value))
 }
 
-// contestedVariables returns the names that the secrets of several tools would have. Numbering those
-// would let a tool read another's secret, once the other's line is removed from the export.
+// contestedVariables returns the names that the secrets of several objects would have. Numbering those
+// would let an object read another's secret, once the other's line is removed from the export.
 func contestedVariables(all []*Definition) map[string]bool {
 	owners := make(map[string]*Definition)
 	contested := make(map[string]bool)
 
 	for _, d := range all {
 		_, _ = rewrite(d.object.definition, func(f *field) error {
-			if d.Noun != nounTool || !f.holdsSecret() || f.isWholeURL() {
+			if !d.hasMasks() || !f.holdsSecret() || f.isWholeURL() {
 				return nil
 			}
 
@@ -86,10 +89,10 @@ func (d *Definition) readSecrets(a *cli.App, stored members) (missing []error) {
 		return rawjson.Quote(value)
 	}
 
-	switch d.Noun {
-	case nounSchedule:
+	switch {
+	case d.Noun == nounSchedule:
 		d.readSendersSecret(stored, read)
-	case nounTool:
+	case d.hasMasks():
 		d.dropIgnoredSecrets()
 		o.definition, _ = rewrite(o.definition, func(f *field) error {
 			if variable, needed := d.variables[f.path]; needed {

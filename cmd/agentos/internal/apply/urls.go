@@ -19,15 +19,13 @@ var (
 	longWord = regexp.MustCompile(`[\w-]{16,}`)
 )
 
-// toolURL is the path of the URL whose secrets nodes mask.
+// toolURL is the path of the URL that is a secret only if nodes mask a part of it.
 const toolURL = "config.url"
 
 // isSecretURL reports whether the URL at a path has a secret, or a mask in place of one.
 func isSecretURL(path, address string) bool {
-	if path != toolURL {
-		return hasSecretURL(address)
-	}
-	return mask.InURL(mask.URL(address))
+	isSuspect := path != toolURL && hasSecretURL(address)
+	return isSuspect || mask.InURL(mask.URL(address))
 }
 
 // hasSecretURL reports whether text contains a URL that probably has a credential. No rule can be sure.
@@ -44,7 +42,7 @@ func hasSecretURL(text string) bool {
 	})
 }
 
-// maskURLs hides a change of a URL if the old or the new one is a secret. Nodes mask only toolURL.
+// maskURLs hides a change of a URL if the old or the new one is a secret.
 func (o *object) maskURLs(changes []jsondiff.Change) {
 	for i, c := range changes {
 		if plainField.member(c.Member, "") != urlField {
