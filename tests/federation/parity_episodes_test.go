@@ -87,8 +87,11 @@ func (w *parityWorld) publishRecorded(t *testing.T, file string) {
 		toolIDs = append(toolIDs, "tool."+tool.Name)
 		w.putTool(t, "tool."+tool.Name, fmt.Sprintf(`"description":%s,"input_schema":%s`, jsonText(tool.Description), tool.Parameters))
 	}
-	w.publish(t, "agt_recorded", fmt.Sprintf(`"model_ref":%q,"instructions":%s,"tool_ids":%s,"run_defaults":{"max_steps":100}`,
-		largeModel, jsonText(a.Instructions), jsonText(toolIDs)))
+
+	// By default, the model would read the values in a local run, but never those of a buyer.
+	w.seller.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_wary", `{"ruleset":{"trust_own_servers":false}}`)
+	w.publish(t, "agt_recorded", fmt.Sprintf(`"model_ref":%q,"instructions":%s,"tool_ids":%s,"run_defaults":{"max_steps":100},
+		"policy_id":"pol_wary"`, largeModel, jsonText(a.Instructions), jsonText(toolIDs)))
 }
 
 func (e *episode) turns() (turns []scriptedTurn) {

@@ -153,7 +153,7 @@ func (c *parityConversation) play(t *testing.T, turn scriptedTurn) (played playe
 
 	played.tools = c.w.cast.toolInputs()
 	for _, call := range c.w.model.Calls()[before:] {
-		played.model = append(played.model, withoutCallIDs(placeholderDigest.ReplaceAll(call.Body, []byte("$1]"))))
+		played.model = append(played.model, withoutCallIDs(placeholderDigest.ReplaceAll(call.Body, []byte("$1$2]"))))
 	}
 	return played
 }
@@ -223,8 +223,8 @@ func (c *parityConversation) resolve(t *testing.T, run harness.Answer, callID st
 	return jsonText(asked)
 }
 
-// placeholderDigest matches a placeholder, whose letters depend on who has redacted the value.
-var placeholderDigest = regexp.MustCompile(`(\[[A-Z]+)_[a-z]{12}\]`)
+// placeholderDigest matches a placeholder, also as an address. Its letters depend on who has redacted the value.
+var placeholderDigest = regexp.MustCompile(`(\[[A-Z]+)_[a-z]{12}\]|[a-z]{12}(@hidden\.example\.com)`)
 
 var generatedCallID = regexp.MustCompile(`[a-z]+_[0-9A-Z]{26}`)
 
