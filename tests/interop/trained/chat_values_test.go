@@ -9,8 +9,9 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// extraction is a request for one value of a text.
-type extraction struct{ field, text, value string }
+// extraction is a request for the value of a line such as "ip: 203.0.113.77". In whole sentences, the
+// model misses most values even without redaction.
+type extraction struct{ field, value string }
 
 func extractions() (all []extraction) {
 	names := []string{"ann", "bob.miller", "carla", "dev.patel", "erik", "fatima.z", "gus"}
@@ -19,10 +20,7 @@ func extractions() (all []extraction) {
 		phone := fmt.Sprintf("+49 30 55%d01%d", 10+7*i, i)
 		ip := fmt.Sprintf("203.0.113.%d", 77+13*i)
 
-		all = append(all,
-			extraction{"email", "Please send the invoice to " + email + " today.", email},
-			extraction{"phone", "You can call me on " + phone + " after lunch.", phone},
-			extraction{"ip", "Block " + ip + " in the firewall.", ip})
+		all = append(all, extraction{"email", email}, extraction{"phone", phone}, extraction{"ip", ip})
 	}
 	return all
 }
@@ -45,13 +43,13 @@ func TestChat_Values(t *testing.T) {
 
 	right := make(map[string]int)
 	for _, policyID := range []string{"pol_reversible", "pol_none", "pol_wary"} {
-		agentID := s.agent(t, "acme", "agt_"+policyID, `"instructions":"Extract the data from the message."`, `"policy_id":"`+policyID+`"`)
+		agentID := s.agent(t, "acme", "agt_"+policyID, `"instructions":"Convert the message to JSON."`, `"policy_id":"`+policyID+`"`)
 
 		for _, e := range extractions() {
 			schema := fmt.Sprintf(`"output_schema":{"type":"object","required":[%[1]q],"additionalProperties":false,`+
 				`"properties":{%[1]q:{"type":"string"}}}`, e.field)
 
-			runID := s.Ask(t, agentID, e.text, schema)
+			runID := s.Ask(t, agentID, e.field+": "+e.value, schema)
 			if _, err := s.TryJournal(runID, 15*time.Minute); err != nil {
 				t.Fatal(err)
 			}
