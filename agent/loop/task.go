@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -57,6 +59,20 @@ func (s *State) price(c *toolCall, t *agent.Tool) *service.Charge {
 	}
 	s.intent[1].Body.(*payload.ToolCallRequested).PriceUSD = payload.USD(quota.USD(nusd))
 	return &service.Charge{CallID: c.CallID, ToolID: c.ToolID, ReservationID: s.plan.Source.ID(id.Reservation), CostNUSD: nusd}
+}
+
+// recipient returns the outside agent that t stands for, or nil. It has only the host of the agent's URL,
+// whose other parts may be secret.
+func (s *State) recipient(t *agent.Tool) *service.Recipient {
+	if t == nil || t.Card == nil {
+		return nil
+	}
+
+	target, err := url.Parse(t.Card.URL)
+	if err != nil { // then nothing can be sent
+		return nil
+	}
+	return &service.Recipient{ToolID: t.ID, Host: strings.ToLower(target.Hostname()), WithInput: s.plan.OnlyCall != nil}
 }
 
 // settlePrice settles the price of a call with the next append. Only the first settlement counts.

@@ -140,7 +140,8 @@ func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
 	}
 	t := s.allowed(c.ToolID)
 	s.intent, s.next, s.starting = s.announce(now, c, t), CallTool, c
-	return s.appendAction(Action{ToolCall: true, Tasks: service.TaskUpdates{Reserve: s.price(c, t)}}), true
+	tasks := service.TaskUpdates{Reserve: s.price(c, t), Recipient: s.recipient(t)}
+	return s.appendAction(Action{ToolCall: true, Tasks: tasks}), true
 }
 
 // admit checks a call, live or replayed. It returns what the call waits for, if anything.

@@ -51,7 +51,7 @@ func (r AuditRecord) Summary() string {
 	}
 
 	switch r.Action {
-	case "run.create", "run.forward":
+	case "run.create", "run.forward", "run.send":
 		return "offered to " + target + ": " + r.describeData()
 	case "run.accept":
 		return "accepted by " + target
@@ -72,6 +72,7 @@ func (r AuditRecord) Summary() string {
 func (r AuditRecord) describeData() string {
 	parts := []string{r.detail("agent_id")}
 	for _, d := range [...]struct{ name, label string }{
+		{"tool_id", ""},
 		{"data_classification", "class "},
 		{"ruleset", "ruleset "},
 		{"route", "route "},

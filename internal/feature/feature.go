@@ -47,6 +47,9 @@ const TargetProtections Feature = 23
 // with which a sold run was admitted.
 const AcceptedSchemas Feature = 23
 
+// OutsideAudit covers the audit record of a run's first message to an outside agent.
+const OutsideAudit Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

@@ -107,7 +107,12 @@ type TaskUpdates struct {
 	Settle map[string]bool `json:"settle,omitempty"`
 	// Contexts has what later turns of the run's conversation pass to the tools, by their ids.
 	Contexts map[string]json.RawMessage `json:"contexts,omitempty"`
+	// Recipient is the outside agent of the call that the events announce.
+	Recipient *Recipient `json:"recipient,omitempty"`
 }
+
+// Recipient is the outside agent to which a call is about to send a message.
+type Recipient = state.Recipient
 
 // Charge is the price of a call. It is reserved in the run's limits and the tenant's budget until it
 // is known whether the agent got the message.
@@ -131,6 +136,9 @@ func updateTasks(tx storage.Tx, st *state.State, u *TaskUpdates) error {
 		if err := reserveCharge(tx, st, u.Reserve); err != nil {
 			return err
 		}
+	}
+	if err := st.AuditRecipient(tx, u.Recipient); err != nil {
+		return err
 	}
 	if len(u.Contexts) == 0 {
 		return nil

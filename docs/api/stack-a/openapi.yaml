@@ -4089,7 +4089,7 @@ paths:
           schema: {type: string}
         - name: peer
           in: query
-          description: Only records of the runs that were offered to this organisation, and of what it has done here.
+          description: Only records of the runs that were offered to this organisation or to an outside agent at this host, and of what the organisation has done here.
           schema: {type: string}
         - name: order
           in: query

@@ -1,5 +1,5 @@
 // Package trail writes the audit records of a run: its creation, each organisation that is offered its
-// input and what became of that, and the refusals of policy and budgets.
+// input and what became of that, each outside agent that it calls, and the refusals of policy and budgets.
 //
 // Every record is part of the command that makes the change. A relay sends nothing before that command has
 // been committed, so the log names an organisation before that gets a byte.
