@@ -182,6 +182,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	w.must(err)
 	tools := tool.New(tool.Options{Kinds: map[string]tool.Kind{
 		tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), noFetch{}), tool.KindHTTP: askingKind{tool.NewWebhook(noFetch{})},
+		tool.KindAgent: tool.Agents{},
 	}})
 	w.catalog = agent.New(agent.Options{Store: w.store, Commands: agentCommands, Builtins: tool.Builtins(), CheckTool: tools.Check, ToolWarnings: tools.Warnings})
 	toolLogins := toolauth.New(toolauth.Options{Store: w.store, Commands: toolauth.Define(reg, agentCommands)})

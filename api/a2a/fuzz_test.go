@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/api/a2a"
@@ -56,6 +57,7 @@ func FuzzProtocol(f *testing.F) {
 		}
 		answer := a2a.Protocol{}.Answer(t.Context(), &runs.A2ARequest{
 			RPCRequest: runs.RPCRequest{JSONRPC: "2.0", ID: json.RawMessage(strings.TrimSpace(id)), Method: method, Params: json.RawMessage(params)},
+			Changed:    func(context.Context, string) (time.Time, error) { return time.Time{}, nil },
 			Briefs: func(context.Context, query.Filter, int) ([]query.Brief, error) {
 				return []query.Brief{{ID: "run_a"}}, nil
 			},

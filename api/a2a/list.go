@@ -148,7 +148,11 @@ func (q *request) matching(ctx context.Context, l *listing) ([]query.Brief, erro
 		return nil, err
 	}
 	if alone, err := q.run(ctx, l.ContextID); err == nil && alone.ConversationID == "" { // it is its own context
-		briefs = append(briefs, query.Brief{ID: alone.ID, Status: run.Status(alone.Status), Changed: changedAt(alone)})
+		changed, err := q.changedAt(ctx, alone)
+		if err != nil {
+			return nil, err
+		}
+		briefs = append(briefs, query.Brief{ID: alone.ID, Status: run.Status(alone.Status), Changed: changed})
 	}
 	briefs = slices.DeleteFunc(briefs, func(b query.Brief) bool {
 		return b.Changed.Before(l.after) || f.Status != "" && b.Status != f.Status

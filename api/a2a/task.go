@@ -121,7 +121,11 @@ func (q *request) task(ctx context.Context, run *client.Run) (*task, error) {
 		return nil, err
 	}
 	t := &task{ID: taskID, ContextID: cmp.Or(run.ConversationID, taskID), runID: run.ID}
-	t.Status.Timestamp = changedAt(run).UTC().Format(timestampLayout)
+	changed, err := q.changedAt(ctx, run)
+	if err != nil {
+		return nil, err
+	}
+	t.Status.Timestamp = changed.UTC().Format(timestampLayout)
 	switch run.Status {
 	case "queued":
 		if t.Status.State = submitted; run.Replaces != "" {
@@ -154,8 +158,11 @@ func (q *request) task(ctx context.Context, run *client.Run) (*task, error) {
 }
 
 // changedAt returns the timestamp of a task's status.
-func changedAt(run *client.Run) time.Time {
-	return *cmp.Or(run.CompletedAt, run.StartedAt, &run.CreatedAt)
+func (q *request) changedAt(ctx context.Context, run *client.Run) (time.Time, error) {
+	if run.Status == "running" {
+		return q.Changed(ctx, run.ID)
+	}
+	return *cmp.Or(run.CompletedAt, run.StartedAt, &run.CreatedAt), nil
 }
 
 // say adds what the agent says about its state.
@@ -190,11 +197,12 @@ func (q *request) output(run *client.Run) []part {
 		return []part{textPart("")}
 	}
 	parts := []part{textPart(run.Output.Text)}
-	if len(run.Output.Value) > 0 {
-		parts[0] = part{Data: run.Output.Value}
-		if q.AsText {
-			parts[0] = textPart(string(run.Output.Value))
-		}
+	switch value := run.Output.Value; {
+	case len(value) == 0, q.AsText:
+	case json.Valid([]byte(run.Output.Text)): // the text only spells the value
+		parts[0] = part{Data: value}
+	default:
+		parts = append(parts, part{Data: value})
 	}
 	if files := file.Results(run.ID, run.Output.Artifacts); len(files) > 0 {
 		parts = append(parts, textPart("\n\n"+file.Links(files)))

@@ -2,7 +2,6 @@ package query
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -375,7 +374,7 @@ func (f *Filter) hasFailedCall(r storage.Reader, st *state.State) (failed bool, 
 type Brief struct {
 	ID     string
 	Status run.Status
-	// Changed is when the run has ended, or else started, or else was created.
+	// Changed is what Service.Changed returns.
 	Changed time.Time
 }
 
@@ -410,7 +409,11 @@ func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, lim
 			if runID, _ := st.ReplacedBy(v); runID != "" || st.ReplayOf != "" {
 				continue
 			}
-			list = append(list, Brief{runID, st.Status, state.TimeOf(cmp.Or(st.CompletedMS, st.StartedMS, st.CreatedMS))})
+			changed, err := changedAt(v, st)
+			if err != nil {
+				return err
+			}
+			list = append(list, Brief{runID, st.Status, changed})
 		}
 		return nil
 	})

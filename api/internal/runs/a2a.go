@@ -54,9 +54,10 @@ type A2ARequest struct {
 	// API makes calls of /v1 with the credential of the request. These calls do everything that the
 	// request causes.
 	API http.RoundTripper
-	// Briefs and Journal read the tenant's runs in ways that /v1 lacks. They check no scope, so a call
-	// of API has to show first that the credential may read runs.
+	// Briefs, Changed and Journal read the tenant's runs in ways that /v1 lacks. They check no scope, so
+	// a call of API has to show first that the credential may read runs.
 	Briefs  func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error)
+	Changed func(ctx context.Context, runID string) (time.Time, error)
 	Journal func(ctx context.Context, runID string, each func(frames []byte) error) error
 	// Release gives back the memory that is reserved for Params, which must be dropped first.
 	// Release may be called several times.
@@ -121,6 +122,9 @@ func (h Handler) CallAgent() error {
 			f.Owner = h.Auth.Owner()
 			f.Caller = h.Auth
 			return h.services.RunQueries.ListBriefs(ctx, h.Auth.TenantID, f, limit)
+		},
+		Changed: func(ctx context.Context, runID string) (time.Time, error) {
+			return h.services.RunQueries.Changed(ctx, h.Auth.TenantID, runID)
 		},
 	}
 
