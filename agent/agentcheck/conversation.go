@@ -66,7 +66,7 @@ func (c *check) send(ctx context.Context, talk *conversation, title, text string
 		_ = json.Unmarshal(status.Question, &asked) // the tool has encoded it
 		step.Question = asked.Question
 	default:
-		step.Answer = answerOf(status.Output)
+		step.Answer = tool.A2AResultOf(status.Output).Words
 	}
 
 	talk.earlier = append(talk.earlier,
@@ -78,18 +78,6 @@ func (c *check) send(ctx context.Context, talk *conversation, title, text string
 	shown.Question = truncate.WithEllipsis(step.Question, maxShown)
 	c.report.Steps = append(c.report.Steps, shown)
 	return step
-}
-
-// answerOf returns the text of a run that has only called the agent.
-func answerOf(output json.RawMessage) string {
-	switch r := tool.A2AResultOf(output); {
-	case r.More:
-	case r.Data == nil && r.Text != "", r.Data == nil && r.Files == nil:
-		return r.Text
-	case r.Data != nil && r.Text == "":
-		return string(r.Data)
-	}
-	return string(output)
 }
 
 // call calls the tool as a buyer's run does. It has no run's id, so returned files are not stored.

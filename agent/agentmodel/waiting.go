@@ -92,7 +92,8 @@ func (c *Call) resolve(ctx context.Context) (refusal string, err error) {
 	if err != nil {
 		return "", err
 	}
-	text := c.history.dialogue[len(c.history.dialogue)-1].Content
+	reply := &c.history.dialogue[len(c.history.dialogue)-1]
+	text := reply.Content
 	decisions := approval.ParseDecisions(text)
 	for i := range open {
 		call := &open[i]
@@ -101,6 +102,10 @@ func (c *Call) resolve(ctx context.Context) (refusal string, err error) {
 		case call.Needs == run.NeedsApproval && named >= 0:
 			err = c.resolveCall(ctx, call, run.Resolve{Decision: decisions[named].Word, Reason: decisions[named].Reason})
 		case call.Needs == run.NeedsAnswer && questionCode(call) == c.resumed.question:
+			if len(reply.Files) > 0 {
+				return "Your reply was not sent to the agent: an answer must not contain files.", nil
+			}
+
 			quoted, _ := json.Marshal(text)
 			err = c.resolveCall(ctx, call, run.Resolve{Output: quoted})
 			if fault.Is(err, fault.InvalidRequest) && json.Valid([]byte(text)) { // its schema may want a number

@@ -61,10 +61,13 @@ func Results(runID string, artifacts json.RawMessage) (files []Description) {
 func Links(files []Description) string {
 	lines := make([]string, len(files))
 	for i, f := range files {
-		lines[i] = fmt.Sprintf("File %q: /v1/files/%s/content", f.Name, f.ID)
+		lines[i] = fmt.Sprintf("File %q: %s", f.Name, ContentPath(f.ID))
 	}
 	return strings.Join(lines, "\n")
 }
+
+// ContentPath returns the path at which the API serves a file's bytes.
+func ContentPath(fileID string) string { return "/v1/files/" + fileID + "/content" }
 
 // resultsKey returns the key of the list of a run's results. It is among the run's keys, and goes with them.
 func resultsKey(tenantID, runID string) string {

@@ -68,13 +68,19 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 		return
 	}
 	value, words, truncated := json.RawMessage(body.Output), false, body.Truncated
+	readable := string(value)
 	var files json.RawMessage
 	if outside && !body.Truncated {
 		result := tool.A2AResultOf(value)
 		files, truncated = result.Files, result.Truncated
 		value, words = s.plan.answerIn(&result, value)
+		readable = result.Words
 	}
-	if err := deniedOutput(s.plan.CheckOutput, value); err != nil { // that of a tool worker or a child run
+	err := deniedOutput(s.plan.CheckOutput, value) // that of a tool worker or a child run
+	if err == nil && readable != string(value) {
+		err = deniedOutput(s.plan.CheckOutput, []byte(readable))
+	}
+	if err != nil {
 		s.fatal = errorOf(err)
 		return
 	}
@@ -89,7 +95,7 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 		return
 	}
 	room := MaxOutput - len(files)
-	text, cut := tool.CutText(string(value), room)
+	text, cut := tool.CutText(readable, room)
 	s.answer = &payload.Output{Type: "text", Text: payload.Text(text), Truncated: cut || truncated, Artifacts: files}
 	if !s.plan.TextOnly && !words && !s.answer.Truncated && len(value) > 0 && tool.EncodedLen(text)+len(value) <= room {
 		s.answer.Type, s.answer.Value = "json", value

@@ -205,6 +205,9 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		return output, err
 	}
 
+	if task.State == a2a.InputRequired {
+		_ = c.linkFiles(ctx, &task.Status) // the poll tries again
+	}
 	c.keepQuestion(task)
 	c.state.TaskID, c.state.SentMS, c.state.NoQuestions = task.ID, time.Now().UnixMilli(), in.NoQuestions
 	return nil, &Pending{State: c.state.encode()}
@@ -370,9 +373,12 @@ func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage,
 		}
 		return encodeResult(task.Result)
 	}
+	if err := c.linkFiles(ctx, &task.Status); err != nil {
+		return nil, err
+	}
 	err := fault.New(fault.InvalidRequest, "The remote A2A agent did not complete the task (state: %s).",
 		task.State).With("state", string(task.State))
-	said := c.quote([]byte(task.Status.Text))
+	said := c.quote([]byte(task.Status.Words()))
 	if said != "" {
 		err.Message += " The agent says: " + said
 	}

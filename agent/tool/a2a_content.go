@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/model"
 )
@@ -127,19 +129,65 @@ func (c *a2aCall) saveFiles(ctx context.Context, result *a2a.Content) error {
 	return nil
 }
 
-// encodeResult returns a result as a call's output. If that would be cut, its stored files come first.
+// linkFiles stores the files of a question or an explanation, and gives each its path as URL. Its error is
+// transient. The words of the message name the files that can't be stored, and those of a partner's run,
+// whose origin fetches only results.
+func (c *a2aCall) linkFiles(ctx context.Context, said *a2a.Content) error {
+	if c.state.ForPartner {
+		return nil
+	}
+
+	err := c.saveFiles(ctx, said)
+	for i, f := range said.Files {
+		if f.ID != "" {
+			said.Files[i].URL = file.ContentPath(f.ID)
+		}
+	}
+
+	if errors.Is(err, errNotSaved) && retry.Transient(err) {
+		return err
+	}
+	return nil
+}
+
+// cutQuestion limits a question to maxAgentQuestion, and says so if that leaves something out.
+func cutQuestion(text string) string {
+	const note = "\n[The question was cut off.]"
+	if EncodedLen(text) <= maxAgentQuestion {
+		return text
+	}
+
+	text, _ = CutText(text, maxAgentQuestion-EncodedLen(note))
+	return text + note
+}
+
+// encodeResult returns a result as a call's output. One that would be cut has its stored files, and the
+// beginning of the rest in words.
 func encodeResult(result a2a.Content) (json.RawMessage, error) {
 	const roomForFiles = 16 << 10
 	raw, err := rawjson.Marshal(result)
-	stored := slices.DeleteFunc(slices.Clone(result.Files), func(f a2a.File) bool { return f.ID == "" })
-	if err != nil || len(raw) <= MaxOutput-roomForFiles || len(stored) == 0 {
+	stored := takeStored(&result)
+
+	limit := MaxOutput
+	if len(stored) > 0 {
+		limit -= roomForFiles
+	}
+	if err != nil || len(raw) <= limit {
 		return raw, err
 	}
+
 	for i := range stored {
 		stored[i].Text = ""
 	}
-	text, cut := CutText(result.Text, MaxOutput-2*roomForFiles)
-	return rawjson.Marshal(a2a.Content{Text: text, Files: stored, Truncated: cut || len(result.Data) > 0 || len(stored) < len(result.Files)})
+	text, cut := CutText(result.Words(), MaxOutput-2*roomForFiles)
+	return rawjson.Marshal(a2a.Content{Text: text, Files: stored, Truncated: cut || text != result.Text})
+}
+
+// takeStored removes the files that were stored from c, and returns them.
+func takeStored(c *a2a.Content) []a2a.File {
+	stored := slices.DeleteFunc(slices.Clone(c.Files), func(f a2a.File) bool { return f.ID == "" })
+	c.Files = slices.DeleteFunc(c.Files, func(f a2a.File) bool { return f.ID != "" })
+	return stored
 }
 
 // A2AResult is an outside agent's output, taken apart for the run that only calls that agent.
@@ -147,6 +195,8 @@ type A2AResult struct {
 	// Text is the agent's words, and Data its only data part, or nil.
 	Text string
 	Data json.RawMessage
+	// Words is all of the output but Files, as a person reads it.
+	Words string
 	// Files describes the files that were stored, or is nil.
 	Files json.RawMessage
 	// More says that the output has further data parts, links, or the texts of files.
@@ -158,7 +208,7 @@ type A2AResult struct {
 func A2AResultOf(output json.RawMessage) (r A2AResult) {
 	var c a2a.Content
 	if json.Unmarshal(output, &c) != nil {
-		return A2AResult{More: true}
+		return A2AResult{Words: string(output), More: true}
 	}
 	var files []file.Description
 	for _, f := range c.Files {
@@ -172,5 +222,8 @@ func A2AResultOf(output json.RawMessage) (r A2AResult) {
 	if r.Truncated = c.Truncated; files != nil {
 		r.Files = rawjson.MustMarshal(files)
 	}
+
+	takeStored(&c)
+	r.Words = c.Words()
 	return r
 }

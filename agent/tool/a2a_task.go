@@ -59,6 +59,9 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 		status.Err = failure.Unknown()
 	case task.State == a2a.InputRequired && asked.answered && age < oldQuestionGrace:
 	case task.State == a2a.InputRequired && !c.state.NoQuestions:
+		if c.linkFiles(ctx, &task.Status) != nil { // the next poll gets the question again
+			break
+		}
 		task.Prompts.Restore(c.state.Prompts)
 		c.state.Prompts = task.Prompts
 		c.state.ask(asked)
@@ -136,7 +139,7 @@ func (c *a2aCall) keepQuestion(task *a2a.Task) {
 		return
 	}
 
-	text, _ := CutText(task.OwnQuestion(), maxAgentQuestion)
+	text := cutQuestion(task.OwnQuestion())
 	nothingNew := text == "" || task.StatusID == c.state.Asked || c.state.repeatsArtifact(task)
 	c.state.Lingering = c.state.Answers > 0 && nothingNew
 	if text != "" && !c.state.Lingering {
@@ -152,7 +155,7 @@ func questionOf(task *a2a.Task, kept *keptQuestion) (json.RawMessage, error) {
 		text = kept.Text
 	}
 
-	text, _ = CutText(cmp.Or(text, "The agent needs more input."), maxAgentQuestion)
+	text = cutQuestion(cmp.Or(text, "The agent needs more input."))
 	return rawjson.Marshal(struct {
 		Question string `json:"question"`
 	}{text})

@@ -39,6 +39,7 @@ type part struct {
 		Bytes []byte `json:"bytes"`
 		URI   string `json:"uri"`
 		Name  string `json:"name"`
+		Type  string `json:"mimeType"`
 	} `json:"file,omitempty"`
 }
 
@@ -77,11 +78,17 @@ func (m *message) check() error {
 	for i := range m.Parts {
 		p := &m.Parts[i]
 		if f := p.File; f != nil {
-			p.Raw, p.URL, p.Filename, p.File = f.Bytes, f.URI, f.Name, nil
+			p.Raw, p.URL, p.File = f.Bytes, f.URI, nil
+			p.Filename, p.MediaType = f.Name, f.Type
 		}
 		switch {
 		case p.URL != "":
 			return &protocolError{code: contentTypeNotSupported, message: "File URLs are not supported; send the file's bytes inline."}
+		case p.Text != nil && given(p.Data):
+			return fault.Invalid("message.parts", "message.parts[%d] must contain either text or data.", i)
+		case len(p.Raw) > 0 && m.TaskID != "":
+			return &protocolError{contentTypeNotSupported, "A message to an existing task must not contain files. " +
+				"Send them in a message without taskId."}
 		case len(p.Raw) > 0:
 			files++
 		case p.Text == nil && len(p.Data) == 0:
@@ -90,6 +97,11 @@ func (m *message) check() error {
 	}
 	if files > maxFiles {
 		return fault.Invalid("message.parts", "message.parts must contain at most %d files.", maxFiles)
+	}
+
+	_, outcome := m.named()
+	if m.TaskID != "" && len(outcome.Output) > 0 && len(m.Parts) > 1 {
+		return fault.Invalid("message.parts", "A data part with tool_call_id and output must be the message's only part.")
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
+	"slices"
 	"strings"
 
 	sdk "github.com/a2aproject/a2a-go/v2/a2a"
@@ -14,7 +16,13 @@ import (
 // readQuestion adds to t what the task asks beside the text of its last message.
 func (o *Options) readQuestion(t *Task, from *sdk.Task) {
 	if m := from.Status.Message; m != nil {
-		t.Prompts = promptsOf(m.Parts, o.contentOf(partsForCaller(m.Parts)).Text)
+		asked := o.contentOf(partsForCaller(m.Parts))
+		t.Prompts = promptsOf(m.Parts, asked.Text)
+
+		if t.Status.Text != "" || len(t.Prompts) > 0 { // otherwise the call of a tool is all that there is to show
+			isPrompt := func(data json.RawMessage) bool { return len(strandsPrompts(data, "")) > 0 }
+			t.Status.Data = slices.DeleteFunc(asked.Data, isPrompt)
+		}
 		return
 	}
 
@@ -46,11 +54,9 @@ func (t *Task) OwnQuestion() string {
 		return t.ArtifactQuestion
 	}
 
-	text := cmp.Or(t.Prompts.Question(), t.Status.Text)
-	if text == "" && len(t.Status.Data) > 0 {
-		return string(t.Status.Data[0])
-	}
-	return text
+	asked := t.Status
+	asked.Text = cmp.Or(t.Prompts.Question(), asked.Text)
+	return asked.Words()
 }
 
 // Question returns what a polled task asks, or "". Its artifacts may be drafts from long before the
@@ -59,7 +65,7 @@ func (t *Task) Question() string {
 	if t.Explained || t.interrupted {
 		return t.OwnQuestion()
 	}
-	return cmp.Or(t.Status.Text, t.ArtifactQuestion)
+	return cmp.Or(t.Status.Words(), t.ArtifactQuestion)
 }
 
 func digest(texts ...string) string {

@@ -48,8 +48,7 @@ type Task struct {
 	Prompts Prompts
 	// Crashed says that the task has failed with an exception, or without an explanation.
 	Crashed bool
-	// Result has the artifacts or, if there are none, the agent's last message. If the artifacts have
-	// only files, it also has the text that came with the state.
+	// Result has the artifacts and what came with the state or, if there are none, the agent's last message.
 	Result Content
 	// Withheld says that Options.HideWork has left nothing of what the agent has sent. That includes the
 	// results of parallel calls, because nothing says which of them was meant for the caller.
@@ -61,6 +60,8 @@ type Content struct {
 	Text  string            `json:"text"`
 	Data  []json.RawMessage `json:"data,omitempty"`
 	Files []File            `json:"files,omitempty"`
+	// Status has what the final status adds to the artifacts, or is nil.
+	Status *Content `json:"status,omitempty"`
 	// Truncated says that parts were left out to make room.
 	Truncated bool `json:"truncated,omitempty"`
 }
@@ -92,7 +93,7 @@ func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 
 	if m, ok := result.(*sdk.Message); ok {
 		t := &Task{ContextID: m.ContextID, State: Completed}
-		t.Result, t.Withheld = o.resultOf([]sdk.ContentParts{m.Parts}, "")
+		t.Result, t.Withheld = o.resultOf([]sdk.ContentParts{m.Parts}, Content{})
 		return t
 	}
 
@@ -129,14 +130,14 @@ func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 
 	switch {
 	case len(artifacts) > 0 && t.Explained:
-		t.Result, t.Withheld = o.resultOf(artifacts, t.Status.Text)
+		t.Result, t.Withheld = o.resultOf(artifacts, t.Status)
 		if t.Result.empty() && !t.Withheld { // the artifacts have no content
-			_, t.Withheld = o.resultOf([]sdk.ContentParts{said.Parts}, "")
+			_, t.Withheld = o.resultOf([]sdk.ContentParts{said.Parts}, Content{})
 		}
 	case len(artifacts) > 0:
-		t.Result, t.Withheld = o.resultOf(artifacts, "")
+		t.Result, t.Withheld = o.resultOf(artifacts, Content{})
 	case said != nil:
-		t.Result, t.Withheld = o.resultOf([]sdk.ContentParts{said.Parts}, "")
+		t.Result, t.Withheld = o.resultOf([]sdk.ContentParts{said.Parts}, Content{})
 	}
 	return t
 }
@@ -167,17 +168,15 @@ func (o *Options) statusOf(state State, parts sdk.ContentParts) Content {
 }
 
 // resultOf returns the content of artifacts, of which there must be at least one. closing is the
-// text of the message that came with the final state. withheld is for Task.Withheld.
-func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) (result Content, withheld bool) {
+// message that came with the final state. withheld is for Task.Withheld.
+func (o *Options) resultOf(artifacts []sdk.ContentParts, closing Content) (result Content, withheld bool) {
 	shown := artifacts
 	if o.HideWork {
 		shown = artifactsWithoutWork(artifacts)
 	}
 
 	result = o.contentOf(shown...)
-	if result.onlyFiles() && closing != "" {
-		result.Text = closing
-	}
+	result.addStatus(closing)
 
 	if !o.HideWork || !result.empty() {
 		return result, false
