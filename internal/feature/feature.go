@@ -50,6 +50,9 @@ const AcceptedSchemas Feature = 23
 // SealedURLs covers the keys in the URLs of webhooks and model backends, which are masked and sealed.
 const SealedURLs Feature = 23
 
+// OutsideAudit covers the audit record of a run's first message to an outside agent.
+const OutsideAudit Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"
