@@ -748,6 +748,7 @@ paths:
           in: path
           required: true
           schema: {$ref: "../common.yaml#/components/schemas/Id"}
+        - {$ref: "../common.yaml#/components/parameters/IdempotencyKey"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       requestBody:

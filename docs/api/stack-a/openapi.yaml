@@ -754,7 +754,8 @@ paths:
       summary: Give a tool call its outcome
       description: >-
         Approves or denies a call, answers a question, or gives the result of a tool worker. The same body again gets the same answer; another one, or one for a run that has
-        ended, is 409. Without `calls:approve` an approval is 403.
+        ended, is 409. Without `calls:approve` an approval is 403. A call keeps its id if it asks again, so only an `Idempotency-Key` keeps a repeated
+        answer from answering the next question.
       security:
         - bearer: []
         - apiKey: []
@@ -765,6 +766,7 @@ paths:
           in: path
           required: true
           schema: {$ref: "../common.yaml#/components/schemas/Id"}
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -8742,6 +8744,7 @@ components:
             protocol_version: {type: string, description: "`1.0` or `0.3`."}
             tenant: {type: string}
             input_modes: {type: array, maxItems: 32, items: {type: string}, description: The media types that the agent takes.}
+            security: {type: string, description: A digest of the card's security schemes and requirements.}
         server: {$ref: "#/components/schemas/ToolId"}
         managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     ToolRefresh:
