@@ -45,8 +45,7 @@ func Once[R any](tx storage.Tx, tenantID string, i *Idempotency, do func() (R, e
 		result, err = do()
 		return result, false, err
 	}
-	what := i.name()
-	key := TenantKey(tenantID, "idempotency", what)
+	key := i.RecordKey(tenantID)
 	raw, err := tx.Get(key)
 	if err != nil {
 		return result, false, fmt.Errorf("tenancy: failed to read the idempotency record: %w", err)
@@ -76,8 +75,13 @@ func Once[R any](tx storage.Tx, tenantID string, i *Idempotency, do func() (R, e
 		return result, false, fmt.Errorf("tenancy: failed to encode the idempotency record: %w", err)
 	}
 	tx.Set(key, raw)
-	tx.Set(DueKey(dueIdempotency, k.Made.Add(IdempotencyTTL), tenantID, what), nil)
+	tx.Set(DueKey(dueIdempotency, k.Made.Add(IdempotencyTTL), tenantID, i.name()), nil)
 	return result, false, nil
+}
+
+// RecordKey returns the key at which Once records that the request was completed.
+func (i *Idempotency) RecordKey(tenantID string) string {
+	return TenantKey(tenantID, "idempotency", i.name())
 }
 
 // name returns the record's name within its tenant. It is a hash, so that no choice of texts can collide with another one.

@@ -206,6 +206,14 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 	if err != nil {
 		return "", err
 	}
+
+	// This follows the list of calls: if that has the next question, the answer to the former is stored.
+	key := m.answerKey()
+	if answered, err := q.Answered(ctx, key); answered || err != nil {
+		return run.ID, err
+	}
+	keyed := q.api.With(client.Call{IdempotencyKey: key})
+
 	callID, outcome := m.named()
 	if callID == "" {
 		switch {
@@ -226,10 +234,10 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 	if err := m.checkApproval(&call, &outcome); err != nil {
 		return "", err
 	}
-	_, err = q.api.ResolveCall(ctx, call.RunID, callID, outcome)
+	_, err = keyed.ResolveCall(ctx, call.RunID, callID, outcome)
 	if text := m.text(); fault.Is(err, fault.InvalidRequest) && len(outcome.Output) > 0 && json.Valid([]byte(text)) {
 		// The question's schema may want a number, and many clients only have words.
-		_, err = q.api.ResolveCall(ctx, call.RunID, callID, client.Resolve{Output: json.RawMessage(text)})
+		_, err = keyed.ResolveCall(ctx, call.RunID, callID, client.Resolve{Output: json.RawMessage(text)})
 	}
 	return run.ID, err
 }

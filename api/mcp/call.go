@@ -232,7 +232,9 @@ func (t *tools) answerQuestion(ctx context.Context, call *server.Call) (*server.
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(w.open, func(c client.OpenCall) bool { return c.ID == args.QuestionID })
+	i := slices.IndexFunc(w.open, func(c client.OpenCall) bool {
+		return questionID(c) == args.QuestionID || c.ID == args.QuestionID
+	})
 	switch {
 	case i < 0:
 		return nil, fault.New(fault.NotFound, "Pending question not found; call %s to get the run's status.", waitTool)

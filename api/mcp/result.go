@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
@@ -32,6 +33,11 @@ type question struct {
 	ID       string          `json:"question_id"`
 	Question string          `json:"question"`
 	Schema   json.RawMessage `json:"schema,omitempty"`
+}
+
+// questionID identifies what a call asks now. A call keeps its own id if its tool asks again.
+func questionID(c client.OpenCall) string {
+	return c.ID + "_" + strconv.FormatInt(c.RequestedAt.UnixMilli(), 36)
 }
 
 type approval struct {
@@ -104,7 +110,7 @@ func (w *watch) unfinished() unfinished {
 	for _, c := range w.open {
 		if c.Needs == "answer" {
 			text, schema := runwatch.Question(c.Input)
-			u.Questions = append(u.Questions, question{ID: c.ID, Question: text, Schema: schema})
+			u.Questions = append(u.Questions, question{ID: questionID(c), Question: text, Schema: schema})
 		} else {
 			page := w.Origin + "/console/runs/" + c.RunID
 			u.Approvals = append(u.Approvals, approval{CallID: c.ID, ToolID: c.ToolID, URL: page})

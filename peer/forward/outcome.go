@@ -34,8 +34,10 @@ func (c *Commands) evalResolve(tx storage.Tx, a resolveArgs) (run.Call, error) {
 }
 
 // Resolve gives a call of a run its outcome, at the request of the peer that forwarded the run. by must own the run (Owns).
-func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, correlationID string) (*run.Call, uint64, error) {
-	call, index, err := e.resolve(ctx, by, runID, callID, r, correlationID)
+// The actor has the request's correlation id and idempotency key.
+func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, actor tenancy.Actor) (*run.Call, uint64, error) {
+	actor.Auth = by.Auth
+	call, index, err := e.resolve(ctx, by, runID, callID, r, actor)
 	if err != nil && fault.Of(err).Details["reason"] == service.SeparateApprover {
 		// Without a scope, origins take 403 for a withdrawn grant and send the approval again and again.
 		err = fault.Of(err).With("scope", string(tenancy.CallsApprove))
@@ -44,7 +46,7 @@ func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string
 	return call, index, err
 }
 
-func (e *Executor) resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, correlationID string) (*run.Call, uint64, error) {
+func (e *Executor) resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, actor tenancy.Actor) (*run.Call, uint64, error) {
 	lifted, err := e.o.Inbound.FindLifted(ctx, by.Auth.TenantID, runID, callID)
 	if err != nil {
 		return nil, 0, err
@@ -52,7 +54,7 @@ func (e *Executor) resolve(ctx context.Context, by *Caller, runID, callID string
 	if lifted != nil {
 		runID, callID = lifted.RunID, lifted.CallID
 	}
-	outcome, err := e.o.Runs.PrepareResolve(ctx, tenancy.Actor{Auth: by.Auth, CorrelationID: correlationID}, runID, callID, r, true)
+	outcome, err := e.o.Runs.PrepareResolve(ctx, actor, runID, callID, r, true)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -89,6 +91,7 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 		r.log().Error("failed to encode tool call result or approval decision", zap.Error(err))
 		return
 	}
+	isThis := func(other run.Call) bool { return other.ID == c.ID && other.Resolved.At.Equal(o.At) }
 	_ = retry.Do(r.ctx, func() error {
 		if tries > 0 { // the run may have ended meanwhile, or its creator may have lost its rights
 			if now, err := r.f.o.Runs.LoadForward(r.ctx, r.lease); err != nil || now.Ended || now.Canceled || now.Forbidden != nil {
@@ -96,6 +99,8 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 				return err
 			} else if now.GrantClosed {
 				return service.ErrGrantClosed
+			} else if !slices.ContainsFunc(now.Outcomes, isThis) { // it has arrived, and the call may be asking again
+				return nil
 			}
 		}
 		peer, ok := r.f.node(target, tries)
@@ -103,6 +108,7 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 			return errNoNode
 		}
 		call := r.f.to(it, &peer, http.MethodPost, runPath+it.RunID+"/calls/"+c.ID+":resolve", body)
+		call.Header = http.Header{"Idempotency-Key": {o.At.Format(time.RFC3339Nano)}}
 		call.Claims.Subject = it.Pseudonyms.Principal(o.By)
 		if o.Decision != "" {
 			call.Claims.Scopes = append(call.Claims.Scopes, tenancy.CallsApprove)

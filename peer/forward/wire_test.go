@@ -169,7 +169,11 @@ func (w *wire) serve(ctx context.Context, c forward.Call) *http.Response {
 		if err := json.Unmarshal(c.Body, &body); err != nil {
 			return answer(nil, fault.Invalid("body", "%v", err))
 		}
-		call, _, err := w.to.executor.Resolve(ctx, by, runID, callID, body.Resolve, "corr_2")
+		sender := tenancy.Actor{CorrelationID: "corr_2"}
+		if key := c.Header.Get("Idempotency-Key"); key != "" {
+			sender.Idem = &tenancy.Idempotency{Operation: path, Key: key}
+		}
+		call, _, err := w.to.executor.Resolve(ctx, by, runID, callID, body.Resolve, sender)
 		return answer(map[string]any{"call": call}, err)
 	case strings.HasSuffix(path, ":cancel"):
 		_, err := w.to.executor.Cancel(ctx, by, strings.TrimSuffix(path[len("/v1/federation/runs/"):], ":cancel"), "corr_2")

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
@@ -156,10 +157,31 @@ func (q *request) resolve(runID, callID string) (*client.OpenCall, error) {
 			return nil, fault.Invalid("answer",
 				"Your answer must be valid JSON that matches the question's schema; put strings in double quotes.")
 		}
+		if err := q.checkQuestion(runID, callID); err != nil {
+			return nil, err
+		}
 	default:
 		return nil, fault.Invalid("do", "The action must be \"approve\", \"deny\" or \"answer\".")
 	}
 	return q.api.ResolveCall(q.r.Context(), runID, callID, r)
+}
+
+// checkQuestion refuses the form of an earlier question of a call, which keeps its id if it asks again.
+func (q *request) checkQuestion(runID, callID string) error {
+	asked, err := strconv.ParseInt(q.form("asked"), 10, 64)
+	if err != nil { // the form doesn't say
+		return nil
+	}
+
+	for c, err := range q.api.Calls(client.CallFilter{RunID: runID}).All(q.r.Context()) {
+		if err != nil {
+			return err
+		}
+		if c.ID == callID && c.RequestedAt.UnixMilli() != asked {
+			return fault.New(fault.Conflict, "That question was already answered. The tool now asks another one.")
+		}
+	}
+	return nil
 }
 
 // answerOf returns an answer as JSON, or nil if it should be JSON already and isn't.

@@ -159,6 +159,10 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 	attachments := s.attachments(ctx, by, stored, &r)
 	out := &Resolving{Attachments: attachments, By: by.ForTenant(), RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: r}
 	out.ByName = by.Auth.Principal.DisplayName
+	if by.Idem != nil && r.Output != nil {
+		out.Idem = &tenancy.Idempotency{Principal: by.Auth.Principal.ID, Operation: by.Idem.Operation, Key: by.Idem.Key}
+		out.Idem.RequestHash = run.Hash(by.Idem.Key, string(given))
+	}
 	if concealed != nil {
 		out.Values = concealed.Values
 	}
@@ -178,6 +182,9 @@ type Resolving struct {
 	Values []policy.Value `json:"values,omitempty"`
 	// ByName is the name of By's principal, if it has one.
 	ByName string `json:"by_name,omitempty"`
+	// Idem is the idempotency key of an answer, or nil. A call that asks again keeps its id, so only the
+	// key tells a repetition from the same answer to the next question.
+	Idem *tenancy.Idempotency `json:"idem,omitempty"`
 }
 
 // Resolve gives a call its outcome. If another organisation executes the run, the outcome is kept until it is there.
@@ -197,6 +204,13 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 	if err != nil {
 		return run.Call{}, err
 	}
+
+	// The record has no result, because it outlives a deleted run.
+	_, replayed, err := tenancy.Once(tx, st.TenantID, a.Idem, func() (struct{}, error) { return struct{}{}, nil })
+	if replayed || err != nil {
+		return c.Call, err
+	}
+
 	r := &a.Resolve
 	if _, known := c.Expects(r); known != nil {
 		if r.Output != nil && c.OutputHash == run.Hash(string(r.Output)) {

@@ -130,7 +130,7 @@ func (h Handler) ResolveForwarded() error {
 	if err := h.checkForwarded(nil); err != nil {
 		return err
 	}
-	resolved, index, err := h.services.Executor.Resolve(h.Context(), h.sender(), runID, callID, outcome, h.CorrelationID)
+	resolved, index, err := h.services.Executor.Resolve(h.Context(), h.sender(), runID, callID, outcome, h.Actor())
 	return h.Result(index, err, http.StatusOK, reply.Of("call", resolved))
 }
 

@@ -58,6 +58,8 @@ type A2ARequest struct {
 	// of API has to show first that the credential may read runs.
 	Briefs  func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error)
 	Journal func(ctx context.Context, runID string, each func(frames []byte) error) error
+	// Answered reports whether the caller has given an answer with this idempotency key.
+	Answered func(ctx context.Context, key string) (bool, error)
 	// Release gives back the memory that is reserved for Params, which must be dropped first.
 	// Release may be called several times.
 	Release func()
@@ -117,6 +119,10 @@ func (h Handler) CallAgent() error {
 		Whole:      served.whole || h.wantsWhole(),
 		AsText:     h.wantsWhole(),
 		Release:    h.ReleaseMemory, API: h.Checks.AsCaller(), Journal: h.readJournal,
+		Answered: func(ctx context.Context, key string) (bool, error) {
+			return h.services.RunQueries.IsDone(ctx, h.Auth.TenantID,
+				tenancy.Idempotency{Principal: h.Auth.Principal.ID, Operation: anyCall, Key: key})
+		},
 		Briefs: func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error) {
 			f.Owner = h.Auth.Owner()
 			f.Caller = h.Auth

@@ -28,13 +28,23 @@ func (h Handler) ListCalls() error {
 	return h.Result(index, err, http.StatusOK, reply.List("calls", calls), reply.Cursor(next))
 }
 
+// anyCall is the operation to which an idempotency key applies if an adapter gives an answer. The
+// message of its client may name no call, so a repetition must be recognised at any.
+const anyCall = "resolve"
+
 // ResolveCall gives a waiting tool call its outcome.
 func (h Handler) ResolveCall() error {
 	runID, callID, outcome, err := h.ReadOutcome()
 	if err != nil {
 		return err
 	}
-	resolved, index, err := h.services.Runs.ResolveCall(h.Context(), h.Actor(), runID, callID, outcome)
+
+	by := h.Actor()
+	if by.Idem != nil && h.Outer() != nil {
+		by.Idem.Operation = anyCall
+	}
+
+	resolved, index, err := h.services.Runs.ResolveCall(h.Context(), by, runID, callID, outcome)
 	return h.Result(index, err, http.StatusOK, reply.Of("call", resolved))
 }
 
