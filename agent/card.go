@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/cardtext"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/mask"
+	"github.com/nexixai/agentos/storage"
 )
 
 // KindA2A is the kind of tools that are outside agents of the Agent2Agent protocol.
@@ -27,6 +29,8 @@ type Card struct {
 	Tenant          string `json:"tenant,omitempty"`
 	// InputModes are the media types that the agent takes, such as application/pdf or image/*.
 	InputModes []string `json:"input_modes,omitempty"`
+	// Security is a digest of the card's security schemes and requirements. An old card has none.
+	Security string `json:"security,omitempty"`
 }
 
 // Takes reports whether the agent takes files of a media type.
@@ -73,7 +77,14 @@ func (c *Catalog) pinCard(ctx context.Context, t *Tool) error {
 		t.Description = card.summary()
 	}
 	t.Card = card
-	return nil
+
+	return c.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error {
+		isOn, err := feature.CardSecurity.IsOn(s)
+		if !isOn {
+			card.Security = ""
+		}
+		return err
+	})
 }
 
 // TaskStatus is what a poll has found out about an outside agent's task. It is empty while the agent
@@ -83,7 +94,10 @@ type TaskStatus struct {
 	Truncated bool
 	Err       error
 	// Question is the input of a call that needs an answer, and State what the tool wants back with it.
+	// Without a Question, a State replaces the one that was polled.
 	Question, State json.RawMessage
 	// Unreachable says that the agent has not answered. The task may still be open.
 	Unreachable bool
+	// Canceled says that the agent has confirmed a cancellation, and CancelAgain that one has to be repeated.
+	Canceled, CancelAgain bool
 }

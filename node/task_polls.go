@@ -37,6 +37,7 @@ type taskResponse struct {
 	State       json.RawMessage `json:"state,omitempty"`
 	Unreachable bool            `json:"unreachable,omitempty"`
 	Confirmed   bool            `json:"confirmed,omitempty"`
+	CancelAgain bool            `json:"cancel_again,omitempty"`
 	// Unsent says that the member had no connection to the agent either.
 	Unsent bool `json:"unsent,omitempty"`
 }
@@ -55,6 +56,7 @@ func (a clusterAgents) Poll(ctx context.Context, t *agent.Tool, state json.RawMe
 	}
 
 	status := agent.TaskStatus{Output: r.Output, Truncated: r.Truncated, Question: r.Question, State: r.State, Unreachable: r.Unreachable}
+	status.CancelAgain = r.CancelAgain
 	if e := r.Error; e != nil {
 		status.Err = &fault.Error{Code: e.Code, Message: string(e.Message), Details: e.Details}
 	}
@@ -62,15 +64,18 @@ func (a clusterAgents) Poll(ctx context.Context, t *agent.Tool, state json.RawMe
 }
 
 // Cancel implements reconcile.OutsideAgents.
-func (a clusterAgents) Cancel(ctx context.Context, t *agent.Tool, state json.RawMessage, ifOpen bool) bool {
+func (a clusterAgents) Cancel(ctx context.Context, t *agent.Tool, state json.RawMessage, ifOpen bool) agent.TaskStatus {
 	var sent sending.Trace
-	confirmed := a.own.Cancel(sent.Watch(ctx), t, state, ifOpen)
+	own := a.own.Cancel(sent.Watch(ctx), t, state, ifOpen)
 	if !sent.Unsent() {
-		return confirmed
+		return own
 	}
 
 	r := a.askOthers(ctx, taskRequest{Tool: t, State: state, Cancel: true, IfOpen: ifOpen})
-	return r != nil && r.Confirmed
+	if r == nil {
+		return own
+	}
+	return agent.TaskStatus{Canceled: r.Confirmed, CancelAgain: r.CancelAgain}
 }
 
 // askOthers returns the response of a member that has reached the agent, or nil. It asks as many members
@@ -109,14 +114,14 @@ func (a clusterAgents) serve(ctx context.Context, request json.RawMessage) (json
 	ctx = sent.Watch(ctx)
 
 	if q.Cancel {
-		confirmed := a.own.Cancel(ctx, q.Tool, q.State, q.IfOpen)
-		return json.Marshal(taskResponse{Confirmed: confirmed, Unsent: sent.Unsent()})
+		status := a.own.Cancel(ctx, q.Tool, q.State, q.IfOpen)
+		return json.Marshal(taskResponse{Confirmed: status.Canceled, CancelAgain: status.CancelAgain, Unsent: sent.Unsent()})
 	}
 
 	status := a.own.Poll(ctx, q.Tool, q.State)
 	r := taskResponse{
 		Output: status.Output, Truncated: status.Truncated, Question: status.Question, State: status.State,
-		Unreachable: status.Unreachable, Unsent: sent.Unsent(),
+		Unreachable: status.Unreachable, CancelAgain: status.CancelAgain, Unsent: sent.Unsent(),
 	}
 	if status.Err != nil {
 		r.Error = new(payload.ErrorOf(fault.Of(status.Err)))

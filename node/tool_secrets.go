@@ -95,7 +95,10 @@ func (a storedAgents) Poll(ctx context.Context, t *agent.Tool, state json.RawMes
 }
 
 // Cancel implements reconcile.OutsideAgents.
-func (a storedAgents) Cancel(ctx context.Context, t *agent.Tool, state json.RawMessage, ifOpen bool) bool {
+func (a storedAgents) Cancel(ctx context.Context, t *agent.Tool, state json.RawMessage, ifOpen bool) agent.TaskStatus {
 	t = agent.OpenTool(a.seal, t)
-	return agent.CheckOpen(t) == nil && a.kind.Cancel(ctx, t, state, ifOpen)
+	if agent.CheckOpen(t) != nil {
+		return agent.TaskStatus{CancelAgain: true}
+	}
+	return a.kind.TryCancel(ctx, t, state, ifOpen)
 }

@@ -214,6 +214,10 @@ func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
 	case c.workers == 1 && s.refusal(c) != nil: // the tool or the right to call it went while its question waited
 		s.refuse(now, c, s.refusal(c))
 		return Action{}, false
+	case c.workers != 1 && s.answeredAgent(c):
+		s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("The answer was not sent again, " +
+			"because the agent might take it for the answer to its next question.")})
+		return Action{}, false
 	case c.workers != 1 && !s.repeatable(c):
 		s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("The call was not retried, " +
 			"because the tool isn't declared idempotent.")})

@@ -110,8 +110,13 @@ func (s *State) registerTask(now time.Time, c *toolCall, ends bool) Action {
 // gaveUpTask reports whether a call has failed after an outside agent had opened a task for it. That
 // task is canceled, and an agent that recognised the id of a repeated message would only return it.
 func (s *State) gaveUpTask(c *toolCall, failure *payload.Error) bool {
+	return failure.Details[run.CancelConfirmed] != nil || s.answeredAgent(c)
+}
+
+// answeredAgent reports whether a call has an answer for an outside agent.
+func (s *State) answeredAgent(c *toolCall) bool {
 	t := s.allowed(c.ToolID)
-	return failure.Details[run.CancelConfirmed] != nil || c.reply != nil && t != nil && t.Card != nil
+	return c.reply != nil && t != nil && t.Card != nil
 }
 
 // awaitsTask reports whether the leader follows the call's task.

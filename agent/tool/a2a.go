@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -79,6 +80,12 @@ type a2aState struct {
 	Artifact string `json:"artifact,omitempty"`
 	// Lingering says that the response to the last answer still required input, and had no new question.
 	Lingering bool `json:"lingering,omitempty"`
+	// Wording is a digest of the last question's text, if that came with the state.
+	Wording string `json:"wording,omitempty"`
+	// Failures counts the polls that the agent has answered with an error since it last showed the task.
+	Failures int `json:"failures,omitempty"`
+	// Blocking is that of the card at the time of the first message.
+	Blocking bool `json:"blocking,omitempty"`
 	// Kept is the last question that a response to a message had, which a poll may lack, or nil.
 	Kept *keptQuestion `json:"kept,omitempty"`
 	// Prompts are those of the last question, with the answers that have not been sent yet.
@@ -122,7 +129,7 @@ func (s *Set) Card(ctx context.Context, t *agent.Tool) (*agent.Card, error) {
 	if err != nil {
 		return nil, maskError(o.Credentials, err)
 	}
-	return (*agent.Card)(card), nil
+	return &card.Card, nil
 }
 
 // fetchCard returns an agent's card. If that is late, the error has the code ifLate, and is not
@@ -144,6 +151,10 @@ func fetchCard(ctx context.Context, o a2a.Options, ifLate fault.Code) (*a2a.Card
 
 // Repeatable implements Kind: the tenant declares that the agent recognises a repeated message.
 func (*A2A) Repeatable(t *agent.Tool, _ json.RawMessage) bool { return t.Idempotent }
+
+// answersAgent reports whether the call sends an answer to an outside agent. Even one that recognises a
+// repeated first message may take a repeated answer for that to its next question.
+func (in *Invocation) answersAgent() bool { return in.Answer != nil && in.Tool.Card != nil }
 
 // Invoke implements Kind. It sends the input or, if the task has asked something, the answer.
 func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, error) {
@@ -173,10 +184,10 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		if err := k.screen(ctx, in, &m); err != nil {
 			return nil, unsent(err)
 		}
-		return c.send(ctx, m, in.Tool.Idempotent, exchange)
+		return c.send(ctx, m, in.Tool.Idempotent && !in.answersAgent(), exchange)
 	}
 	task, err := send()
-	if in.Answer != nil && errors.Is(err, toolauth.ErrUnauthorized) && fault.CodeOf(err).Retryable() {
+	if in.Answer != nil && !exchange.Delivered && missedTask(err) {
 		return nil, k.askAgain(in)
 	}
 
@@ -244,7 +255,7 @@ func (c *a2aCall) connect(o a2a.Options, card *a2a.Card) {
 	c.quote = o.Quote
 }
 
-// begin checks that the agent still has the pinned card, and returns the call's first message.
+// begin checks that the agent still has the pinned interface, and returns the call's first message.
 func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
 	o, err := k.options(in.Tool)
 	if err != nil || in.Tool.Card == nil {
@@ -253,7 +264,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	}
 
 	o.HideCrashes = a2a.SharesErrors(ctx) // the request for the card may fail too
-	o.Pinned = (*a2a.Card)(in.Tool.Card)
+	o.Pinned = in.Tool.Card
 	card, err := fetchCard(ctx, o, fault.Timeout)
 	if err != nil {
 		return nil, m, err
@@ -266,6 +277,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	c = &a2aCall{files: k.Files, tenantID: in.Tool.TenantID}
 	c.state = a2aState{Target: interfaceOf(in.Tool.Card), RunID: in.RunID, Owner: in.Auth.Owner(), ForPartner: in.User.Origin != ""}
 	c.state.SharedErrors = a2a.SharesErrors(ctx)
+	c.state.Blocking = card.Blocking
 	c.connect(o, card)
 
 	var former a2aState
@@ -284,8 +296,8 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 }
 
 // answer returns the message with the answer to the task's question. The error is a Pending if
-// something has to be asked first, which the next poll does.
-func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
+// something has to be asked first, which the next poll does, or if the question is no longer open.
+func (k *A2A) answer(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
 	if c, err = k.resume(in.Tool, in.Question); err != nil {
 		return nil, m, err
 	}
@@ -294,7 +306,7 @@ func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Messa
 	if prompts.IsOwnReply(in.Answer) {
 		prompts = nil
 	}
-	if !prompts.Answer(in.Answer) {
+	if c.hasMovedOn(ctx) || !prompts.Answer(in.Answer) {
 		c.state.Asked = "" // or the poll would wait for the agent to take an answer
 		return nil, m, &Pending{State: c.state.encode()}
 	}
@@ -316,8 +328,17 @@ func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Messa
 	return c, m, err
 }
 
-// askAgain returns the Pending that repeats a question, because there was no token with which to send
-// its answer.
+// missedTask reports whether an undelivered answer has failed on its way, and not for its content.
+func missedTask(err error) bool {
+	f := fault.Of(err)
+	switch f.Details["status"] {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound:
+		return true
+	}
+	return f.Code.Retryable() || f.Code == fault.NotFound
+}
+
+// askAgain returns the Pending that repeats a question, because its answer has not reached the task.
 func (k *A2A) askAgain(in *Invocation) error {
 	c, err := k.resume(in.Tool, in.Question)
 	if err != nil {
@@ -336,7 +357,7 @@ func (k *A2A) resume(t *agent.Tool, state json.RawMessage) (*a2aCall, error) {
 			CheckFirst).Unknown()
 	}
 	o, err := k.options(t)
-	c.connect(o, (*a2a.Card)(t.Card))
+	c.connect(o, &a2a.Card{Card: *t.Card, Blocking: c.state.Blocking})
 	c.files, c.tenantID = k.Files, t.TenantID
 	return c, err
 }

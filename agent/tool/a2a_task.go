@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/internal/a2a"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
@@ -19,9 +20,11 @@ const (
 	// pollTimeout limits a poll, and CancelTimeout the wait for an agent to confirm a cancel.
 	pollTimeout   = 10 * time.Second
 	CancelTimeout = 5 * time.Second
-	// An agent that returns at once may store a task, or its new state, only afterwards. So for a
-	// while after a message, an unknown task and the question just answered count as work in progress.
-	unknownTaskGrace = 3 * time.Second
+	// maxPollFailures is how many polls in a row an agent must answer with an error, or without knowing
+	// the task, before the call fails. They take over half a minute. Another replica may have the task.
+	maxPollFailures = 20
+	// An agent that returns at once may store a task's new state only afterwards. So for a while after
+	// a message, the question just answered counts as work in progress.
 	oldQuestionGrace = 30 * time.Second
 	// maxAgentQuestion limits an agent's question, in bytes of JSON.
 	maxAgentQuestion = 8 << 10
@@ -34,38 +37,35 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	if err != nil {
 		return agent.TaskStatus{Err: err}
 	}
-	bounded, cancel := running.WithTimeout(ctx, pollTimeout)
-	defer cancel()
+
+	task, err := c.get(ctx)
+	if err != nil {
+		return c.pollFailed(ctx, err)
+	}
+
+	tookAnswer := c.state.Lingering && task.State != a2a.InputRequired
+	if tookAnswer {
+		c.keepQuestion(task)
+	}
+	if tookAnswer || c.state.Failures > 0 {
+		c.state.Failures = 0
+		status.State = c.state.encode()
+	}
+
+	asked := c.state.questionIn(task)
 	age := time.Since(time.UnixMilli(c.state.SentMS))
-	get := c.Get
-	if c.state.WithFiles {
-		get = c.GetWithoutFiles
-	}
-	task, err := get(bounded, c.state.TaskID)
-
-	var asked askedQuestion
-	if err == nil {
-		asked = c.state.questionIn(task)
-	}
-
 	switch {
-	case err != nil && fault.CodeOf(err).Retryable() && !errors.Is(err, a2a.ErrBadResponse):
-		status.Unreachable = true
-	case fault.Is(err, fault.NotFound) && age < unknownTaskGrace:
-	case err != nil:
-		c.cancel(ctx)
-		failure := *fault.Of(err)
-		failure.Message += " " + CheckFirst
-		status.Err = failure.Unknown()
-	case task.State == a2a.InputRequired && asked.answered && age < oldQuestionGrace:
+	case task.State == a2a.InputRequired && asked.lingers: // a second answer would reach the next question
+	case task.State == a2a.InputRequired && asked.repeated && age < oldQuestionGrace:
 	case task.State == a2a.InputRequired && !c.state.NoQuestions:
 		task.Prompts.Restore(c.state.Prompts)
 		c.state.Prompts = task.Prompts
 		c.state.ask(asked)
+		c.state.Wording = task.Wording()
 		status.State = c.state.encode()
 		status.Question, status.Err = questionOf(task, asked.kept)
 	case task.State == a2a.InputRequired, task.State == a2a.AuthRequired:
-		c.cancel(ctx) // nobody can give the agent what it waits for
+		status.CancelAgain = c.cancel(ctx).CancelAgain // nobody can give the agent what it waits for
 		fallthrough
 	case task.State.Final():
 		if status.Output, status.Err = c.outcome(ctx, task); status.Err == nil {
@@ -79,6 +79,50 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	return status
 }
 
+// get polls the call's task.
+func (c *a2aCall) get(ctx context.Context) (*a2a.Task, error) {
+	ctx, cancel := running.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+
+	if c.state.WithFiles {
+		return c.GetWithoutFiles(ctx, c.state.TaskID)
+	}
+	return c.Get(ctx, c.state.TaskID)
+}
+
+// pollFailed returns the status of a task whose poll has failed. Neither an outage nor an HTTP status,
+// which may be a gateway's, says anything about the task.
+func (c *a2aCall) pollFailed(ctx context.Context, err error) agent.TaskStatus {
+	failure := *fault.Of(err)
+	outage := failure.Code.Retryable() && !errors.Is(err, a2a.ErrBadResponse)
+	if outage || failure.Details["status"] != nil {
+		return agent.TaskStatus{Unreachable: true}
+	}
+
+	c.state.Failures++
+	clientRefused := errors.Is(err, toolauth.ErrUnauthorized) // by the token endpoint
+	permanent := clientRefused || errors.Is(err, a2a.ErrTooLarge)
+	if c.state.Failures < maxPollFailures && !permanent {
+		return agent.TaskStatus{Unreachable: true, State: c.state.encode()}
+	}
+
+	failure.Message += " " + CheckFirst
+	return agent.TaskStatus{Err: failure.Unknown(), CancelAgain: c.cancel(ctx).CancelAgain}
+}
+
+// hasMovedOn reports whether the task is known to no longer ask the question that was shown.
+// A message can't name the question that it answers.
+func (c *a2aCall) hasMovedOn(ctx context.Context) bool {
+	task, err := c.get(ctx)
+	if err != nil {
+		return false
+	}
+
+	bothWorded := task.Wording() != "" && c.state.Wording != ""
+	reworded := bothWorded && task.Wording() != c.state.Wording
+	return task.State != a2a.InputRequired || reworded
+}
+
 // askedQuestion is what a polled task asks, if it requires input.
 type askedQuestion struct {
 	// id identifies the question, and polledID what the poll has of it.
@@ -87,8 +131,9 @@ type askedQuestion struct {
 	artifactID string
 	// kept, unless nil, stands in for what the poll lacks.
 	kept *keptQuestion
-	// answered says that the agent has got an answer to the question.
-	answered bool
+	// lingers says that the task shows no sign of the last answer yet. repeated says that the question is
+	// the one that was answered.
+	lingers, repeated bool
 }
 
 // questionIn returns the question of a polled task.
@@ -103,9 +148,8 @@ func (s *a2aState) questionIn(task *a2a.Task) askedQuestion {
 		q.id = s.Kept.ID
 	}
 
-	lingers := s.Lingering && nothingNew
-	repeated := s.Answers > 0 && q.id == s.Asked
-	q.answered = lingers || repeated
+	q.lingers = s.Lingering && nothingNew
+	q.repeated = s.Answers > 0 && q.id == s.Asked
 	return q
 }
 
@@ -138,7 +182,7 @@ func (c *a2aCall) keepQuestion(task *a2a.Task) {
 
 	text, _ := CutText(task.OwnQuestion(), maxAgentQuestion)
 	nothingNew := text == "" || task.StatusID == c.state.Asked || c.state.repeatsArtifact(task)
-	c.state.Lingering = c.state.Answers > 0 && nothingNew
+	c.state.Lingering = c.state.Answers > 0 && nothingNew && !c.state.Blocking
 	if text != "" && !c.state.Lingering {
 		c.state.Kept = &keptQuestion{ID: task.StatusID, Text: text}
 		c.state.Artifact = cmp.Or(task.ArtifactID, c.state.Artifact)
@@ -158,26 +202,36 @@ func questionOf(task *a2a.Task, kept *keptQuestion) (json.RawMessage, error) {
 	}{text})
 }
 
-// Cancel asks an outside agent to cancel the task of a Pending, and reports whether it has confirmed
-// that. With ifOpen, it first asks whether the task has ended.
+// Cancel is TryCancel for a caller that only needs to know whether the agent has confirmed it.
 func (k *A2A) Cancel(ctx context.Context, t *agent.Tool, state json.RawMessage, ifOpen bool) (confirmed bool) {
+	return k.TryCancel(ctx, t, state, ifOpen).Canceled
+}
+
+// TryCancel asks an outside agent once to cancel the task of a Pending. With ifOpen, it first asks
+// whether the task has ended.
+func (k *A2A) TryCancel(ctx context.Context, t *agent.Tool, state json.RawMessage, ifOpen bool) agent.TaskStatus {
 	c, err := k.resume(t, state)
 	if err != nil {
-		return false
+		return agent.TaskStatus{}
 	}
 	if ifOpen {
 		bounded, cancel := context.WithTimeout(ctx, CancelTimeout)
 		defer cancel()
 		if task, err := c.Get(bounded, c.state.TaskID); err == nil && task.State.Final() {
-			return task.State == a2a.Canceled
+			return agent.TaskStatus{Canceled: task.State == a2a.Canceled}
 		}
 	}
 	return c.cancel(ctx)
 }
 
-func (c *a2aCall) cancel(ctx context.Context) (confirmed bool) {
+// cancel sends a cancellation. It has to be repeated unless the task has ended or the agent itself refuses.
+func (c *a2aCall) cancel(ctx context.Context) agent.TaskStatus {
 	ctx, cancel := context.WithTimeout(ctx, CancelTimeout)
 	defer cancel()
+
 	task, err := c.Cancel(ctx, c.state.TaskID)
-	return err == nil && task.State == a2a.Canceled
+	if err != nil {
+		return agent.TaskStatus{CancelAgain: fault.Of(err).Details["state"] != "refused"}
+	}
+	return agent.TaskStatus{Canceled: task.State == a2a.Canceled, CancelAgain: !task.State.Final()}
 }

@@ -33,7 +33,8 @@ func (a *scriptedAgent) Do(request *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// An answered question must not be asked again while the agent reads the answer, and a new one must not wait.
+// An answered question must not be asked again, however long the agent reads the answer: a second answer
+// would reach the next question. A new question must not wait.
 func TestA2A_AnsweredQuestion(t *testing.T) {
 	const (
 		blank    = `"status":{"state":"input-required"}`
@@ -52,12 +53,12 @@ func TestA2A_AnsweredQuestion(t *testing.T) {
 		// The questions right after the answer, and a minute later.
 		atOnce, later string
 	}{
-		"nothing but the state":    {[4]string{colour, blank, blank, blank}, "", "Colour?"},
-		"polls have the question":  {[4]string{colour, colour, blank, colour}, "", "Colour?"},
-		"only the responses":       {[4]string{colour, blank, colour, blank}, "", "Colour?"},
-		"an earlier remark":        {[4]string{colour + remark, blank + remark, blank, blank + remark}, "", "Colour?"},
-		"the answer is recorded":   {[4]string{colour + remark, colour + remark, colour + answer, colour + answer}, "", "Colour?"},
-		"a status that disappears": {[4]string{inStatus, inStatus, blank, blank}, "", "Colour?"},
+		"nothing but the state":    {[4]string{colour, blank, blank, blank}, "", ""},
+		"polls have the question":  {[4]string{colour, colour, blank, colour}, "", ""},
+		"only the responses":       {[4]string{colour, blank, colour, blank}, "", ""},
+		"an earlier remark":        {[4]string{colour + remark, blank + remark, blank, blank + remark}, "", ""},
+		"the answer is recorded":   {[4]string{colour + remark, colour + remark, colour + answer, colour + answer}, "", ""},
+		"a status that disappears": {[4]string{inStatus, inStatus, blank, blank}, "", ""},
 		"new in the response":      {[4]string{colour, blank, size, blank}, "Size?", "Size?"},
 		"new in a polled artifact": {[4]string{colour, blank, blank, size}, "Size?", "Size?"},
 		"new in the history":       {[4]string{colour, blank, blank, blank + history}, "Size?", "Size?"},

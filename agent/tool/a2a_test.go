@@ -78,9 +78,9 @@ func TestA2A_CredentialInCard(t *testing.T) {
 		Name: "a", Description: description, URL: server.URL + "/a2a/" + key, Binding: "JSONRPC", ProtocolVersion: "1.0", Tenant: key,
 	}
 	changed := released
-	changed.Description += " And more."
+	changed.Tenant = "another"
 
-	for card, want := range map[*agent.Card]string{&released: `"hi"`, refreshed: `"hi"`, &changed: "has changed (description)"} {
+	for card, want := range map[*agent.Card]string{&released: `"hi"`, refreshed: `"hi"`, &changed: "has changed (tenant)"} {
 		call.Tool.Card = card
 		output, _, err := set.Invoke(t.Context(), call.Invocation("tnt_a", "tcall_a"))
 		if got := fmt.Sprintf("%s %v", output, err); !strings.Contains(got, want) {

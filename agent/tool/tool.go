@@ -248,7 +248,7 @@ func (s *Set) attempt(ctx context.Context, kind Kind, in *Invocation) (output js
 		err = fault.New(fault.Timeout, "The tool did not respond within %d ms.",
 			timeout.Milliseconds()).With("timeout_ms", timeout.Milliseconds()).Because(err)
 	}
-	if kind.Repeatable(in.Tool, in.Input) {
+	if kind.Repeatable(in.Tool, in.Input) && !in.answersAgent() {
 		return nil, false, err
 	}
 	return nil, false, uncertain(err)

@@ -139,6 +139,8 @@ type AgentCard struct {
 	Skills      []string `json:"skills,omitempty"`
 	// InputModes are the media types that the agent takes.
 	InputModes []string `json:"input_modes,omitempty"`
+	// Security is a digest of the card's security schemes and requirements.
+	Security string `json:"security,omitempty"`
 	// URL, Binding, ProtocolVersion and Tenant describe the interface that is used.
 	URL             string `json:"url"`
 	Binding         string `json:"binding"`

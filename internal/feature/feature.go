@@ -47,6 +47,9 @@ const TargetProtections Feature = 23
 // with which a sold run was admitted.
 const AcceptedSchemas Feature = 23
 
+// CardSecurity covers the digest of the security schemes in an outside agent's pinned card.
+const CardSecurity Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

@@ -179,7 +179,7 @@ func TestFailures_Undelivered(t *testing.T) {
 	m.sellTool(t, "outside", "a2a", fmt.Sprintf(`{"url":%q,"max_data_classification":"internal"}`, remote.URL))
 	m.sellTool(t, "worker", "worker", `{"queue":"unserved"}`)
 
-	remote.SetCard(a2aserver.Card("Does something else.", remote.URL+"/rpc"))
+	remote.SetCard(a2aserver.Card("Plans trips.", remote.URL+"/moved"))
 	unsent := m.order(t, "agt_outside", input("say hello"))
 	canceled := m.order(t, "agt_worker", textInput(""))
 	eventually(t, time.Minute, func(ctx context.Context) error {

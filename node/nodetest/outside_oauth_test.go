@@ -191,7 +191,7 @@ func TestOutsideAgent_TokenFailsAtAnswer(t *testing.T) {
 	gate.down.Store(true)
 	s.answer(t, runID, exchange{"Where to?", `"lost"`})
 	eventually(t, time.Minute, func(context.Context) error {
-		if gate.outages.Load() <= 3 { // an answer is sent three times, so the next request is a poll's
+		if gate.outages.Load() <= 4 { // an answer takes a poll and three attempts, so the next request is a poll's
 			return errors.New("the node hasn't given the answer up")
 		}
 		return nil

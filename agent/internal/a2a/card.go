@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -41,29 +42,23 @@ const (
 
 // Card is what is used of an agent card.
 type Card struct {
-	Name, Description, Version string
-	// Skills has the name and description of each skill.
-	Skills []string
-	// URL, Binding, ProtocolVersion and Tenant describe the chosen interface.
-	URL, Binding, ProtocolVersion, Tenant string
-	// InputModes are the media types that the agent or one of its skills takes, sorted.
-	InputModes []string
+	agent.Card
+	// Blocking says that the agent's polls can't be trusted while it works, so that messages must wait.
+	Blocking bool
 }
 
-// Changes names the members in which two cards differ, as far as models read them or they say where
-// messages go.
-func (c *Card) Changes(other *Card) (names []string) {
+// Changes names the members in which the interface or its security differs from that of a pinned
+// card. Nothing else matters, because models and buyers read only the pinned card.
+func (c *Card) Changes(pinned *agent.Card) (names []string) {
 	for _, member := range []struct {
 		name string
 		same bool
 	}{
-		{"name", c.Name == other.Name},
-		{"description", c.Description == other.Description},
-		{"skills", slices.Equal(c.Skills, other.Skills)},
-		{"url", c.URL == other.URL},
-		{"binding", c.Binding == other.Binding},
-		{"protocol_version", c.ProtocolVersion == other.ProtocolVersion},
-		{"tenant", c.Tenant == other.Tenant},
+		{"url", c.URL == pinned.URL},
+		{"binding", c.Binding == pinned.Binding},
+		{"protocol_version", c.ProtocolVersion == pinned.ProtocolVersion},
+		{"tenant", c.Tenant == pinned.Tenant},
+		{"security", c.Security == pinned.Security || pinned.Security == ""},
 	} {
 		if !member.same {
 			names = append(names, member.name)
@@ -88,6 +83,8 @@ type wireCard struct {
 		}
 	}
 	SupportedInterfaces []endpoint
+	// These have several forms, and are only compared. Security is that of version 0.3.
+	SecuritySchemes, SecurityRequirements, Security any
 
 	// Version 0.3.
 	URL, PreferredTransport string
@@ -125,16 +122,9 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 				o.Credentials.Message(extension.URI))
 		}
 	}
-	chosen, err := o.choose(w.endpoints())
+	chosen, err := o.choose(w.endpoints(o.Pinned))
 	if err != nil {
 		return nil, err
-	}
-
-	// An old pinned card still has the credentials that it quotes.
-	if o.Pinned != nil {
-		if unmasked := w.card(chosen, nil); len(unmasked.Changes(o.Pinned)) == 0 {
-			return unmasked, nil
-		}
 	}
 	return w.card(chosen, o.Credentials), nil
 }
@@ -143,9 +133,11 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 // messages must go there.
 func (w *wireCard) card(chosen *endpoint, credentials *mask.Set) *Card {
 	kept := func(text string, limit int) string { return truncate.Text(credentials.Text(text), limit) }
-	c := &Card{
+	c := &Card{Blocking: w.isLangGraph()}
+	c.Card = agent.Card{
 		Name: kept(w.Name, maxName), Description: kept(w.Description, maxText), Version: kept(w.Version, maxName),
 		URL: chosen.URL, Binding: chosen.ProtocolBinding, ProtocolVersion: chosen.ProtocolVersion, Tenant: chosen.Tenant,
+		Security: digest(string(rawjson.MustMarshal([]any{w.SecuritySchemes, w.SecurityRequirements, w.Security}))),
 	}
 
 	modes := slices.Clone(w.DefaultInputModes)
@@ -179,12 +171,15 @@ func mediaTypes(modes []string) (types []string) {
 	return types[:min(len(types), maxModes)]
 }
 
-// endpoints returns the supported interfaces in the card's order, those of version 1.0 first.
-func (w *wireCard) endpoints() (supported []endpoint) {
+// endpoints returns the supported interfaces, the best first: the pinned one, those of 1.0, those of 0.3,
+// and then other minor versions, which may refuse the node's. pinned may be nil.
+func (w *wireCard) endpoints(pinned *agent.Card) (supported []endpoint) {
 	all := append(w.SupportedInterfaces, endpoint{w.URL, cmp.Or(w.PreferredTransport, jsonRPC), version0, ""})
 	for _, e := range w.AdditionalInterfaces {
 		all = append(all, endpoint{e.URL, e.Transport, version0, ""})
 	}
+	slices.SortStableFunc(all, func(a, b endpoint) int { return a.rank() - b.rank() })
+
 	for _, e := range all {
 		major, _, _ := strings.Cut(cmp.Or(e.ProtocolVersion, version1), ".")
 		switch e.ProtocolBinding = strings.ToUpper(e.ProtocolBinding); {
@@ -197,8 +192,24 @@ func (w *wireCard) endpoints() (supported []endpoint) {
 			supported = append(supported, e)
 		}
 	}
-	slices.SortStableFunc(supported, func(a, b endpoint) int { return cmp.Compare(b.ProtocolVersion, a.ProtocolVersion) })
+
+	if pinned == nil {
+		return supported
+	}
+
+	former := endpoint{pinned.URL, pinned.Binding, pinned.ProtocolVersion, pinned.Tenant}
+	if slices.Contains(supported, former) {
+		return slices.Insert(supported, 0, former)
+	}
 	return supported
+}
+
+// rank returns the place of an interface's version in the order of endpoints. A patch number doesn't count.
+func (e endpoint) rank() int {
+	version := cmp.Or(e.ProtocolVersion, version1) + "."
+	return slices.IndexFunc([]string{version1 + ".", version0 + ".", "1.", ""}, func(prefix string) bool {
+		return strings.HasPrefix(version, prefix)
+	})
 }
 
 // choose returns the first interface on an allowed host. Without one, it takes the first that names a

@@ -69,8 +69,8 @@ func historyLength(withFiles bool) *int {
 	return new(1)
 }
 
-// Send sends a message, and returns without waiting for the task's end. A message in response is
-// returned as a completed task.
+// Send sends a message. Unless the card is Blocking, it returns without waiting for the task's end. A
+// message in response is returned as a completed task.
 func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
 	parts := m.content()
 	if m.Transcript != "" { // many agents read only the first part
@@ -80,7 +80,8 @@ func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
 		parts = append(parts, &sdk.Part{Content: sdk.Raw(f.Content), Filename: f.Name, MediaType: f.MediaType})
 	}
 	request := &sdk.SendMessageRequest{
-		Tenant: c.card.Tenant, Config: &sdk.SendMessageConfig{ReturnImmediately: true, HistoryLength: historyLength(len(m.Files) > 0)},
+		Tenant: c.card.Tenant,
+		Config: &sdk.SendMessageConfig{ReturnImmediately: !c.card.Blocking, HistoryLength: historyLength(len(m.Files) > 0)},
 		Message: &sdk.Message{
 			ID: m.ID, TaskID: sdk.TaskID(m.TaskID), ContextID: m.ContextID, Role: sdk.MessageRoleUser, Parts: parts,
 		},

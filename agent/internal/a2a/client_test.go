@@ -57,28 +57,6 @@ func TestClient_WrongVersionInCard(t *testing.T) {
 	}
 }
 
-// A polled task of langgraph-api 0.20 has its question in an artifact, and a private remark of the
-// model in its history. Another agent's artifact may be a draft.
-func TestClient_PolledInterrupt(t *testing.T) {
-	for artifact, want := range map[string]string{
-		`{"name":"Interrupt","parts":[{"data":{"id":"a","value":"Which colour?"}}]}`: "Which colour?",
-		`{"name":"Interrupt","parts":[]}`:                                            "",
-		`{"name":"Draft","parts":[{"data":{"id":"a","value":"A lamp"}}]}`:            "One moment.",
-	} {
-		task, err := clientOf("JSONRPC", "1.0", func(string) (int, string) {
-			return 200, `{"jsonrpc":"2.0","id":"1","result":{"id":"t","status":{"state":"TASK_STATE_INPUT_REQUIRED"},
-				"history":[{"role":"ROLE_AGENT","parts":[{"text":"One moment."}]}],"artifacts":[` + artifact + `]}}`
-		}).Get(t.Context(), "t")
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		if got := task.Question(); got != want {
-			t.Errorf("%s: got the question %q, want %q", artifact, got, want)
-		}
-	}
-}
-
 // acceptRecorder is a responder that records the header Accept.
 type acceptRecorder struct {
 	responder

@@ -76,7 +76,7 @@ func (o *Options) fetchFirst(ctx context.Context, places ...*url.URL) (*Card, er
 
 		response, body, err := o.do(request, MaxCard)
 		switch {
-		case errors.Is(err, errTooLarge):
+		case errors.Is(err, ErrTooLarge):
 			return nil, refuseCard("card_too_large", "The A2A agent card at %.200s is larger than 256 KiB.", host)
 		case err != nil:
 			return nil, err

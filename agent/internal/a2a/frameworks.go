@@ -105,6 +105,17 @@ func isADKCard(card *Card) bool {
 	return name == "model" || name == "workflow" || name == "custom"
 }
 
+// isLangGraph reports whether LangGraph's server has generated a card. Its polls may show a task as
+// completed that is about to ask, and lack a node's second question.
+func (w *wireCard) isLangGraph() bool {
+	for _, extension := range w.Capabilities.Extensions {
+		if strings.HasPrefix(extension.URI, "https://langchain.com/a2a/") {
+			return true
+		}
+	}
+	return false
+}
+
 func hasADKName(metadata map[string]any) bool {
 	for name := range metadata {
 		if strings.HasPrefix(name, adkPrefix) {

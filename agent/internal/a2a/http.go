@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mask"
@@ -34,8 +35,8 @@ var (
 	ErrUnsent = errors.New("a2a: failed to send the request to the remote agent")
 	// ErrBadResponse is in the chain of an error if the response was too large or violated the protocol.
 	ErrBadResponse = errors.New("a2a: invalid response from the remote agent")
-
-	errTooLarge = fmt.Errorf("%w: too large", ErrBadResponse)
+	// ErrTooLarge is the ErrBadResponse of a response that exceeds a limit.
+	ErrTooLarge = fmt.Errorf("%w: too large", ErrBadResponse)
 )
 
 // Doer makes HTTP requests.
@@ -55,8 +56,8 @@ type Options struct {
 	Headers map[string]string
 	// Credentials are masked in all that the agent sends. It may be nil.
 	Credentials *mask.Set
-	// Pinned, if set, is the stored card. A card that equals it as the agent sends it isn't masked.
-	Pinned *Card
+	// Pinned, if set, is the stored card. Its interface is chosen as long as the agent has it.
+	Pinned *agent.Card
 	// Hosts are those beside URL's that the card may name, each as host or host:port.
 	Hosts []string
 	// Keys, if there are any, are those of which one must have signed the card.
@@ -98,7 +99,7 @@ func (o *Options) do(request *http.Request, limit int64) (*http.Response, []byte
 	switch {
 	case int64(len(body)) > limit:
 		return nil, nil, fault.New(fault.Unavailable, "The response from %.200s exceeds %d bytes.", host, limit).
-			With("service", host).Because(errTooLarge)
+			With("service", host).Because(ErrTooLarge)
 	case err == nil:
 		return response, body, nil
 	case !isCoded:
@@ -154,7 +155,7 @@ func (t *roundTripper) RoundTrip(request *http.Request) (*http.Response, error) 
 	if rawjson.CountValues(body, maxValues) > maxValues {
 		host := request.URL.Host
 		return nil, fault.New(fault.Unavailable, "The response from %.200s has more than %d JSON values.", host, maxValues).
-			With("service", host).Because(errTooLarge)
+			With("service", host).Because(ErrTooLarge)
 	}
 
 	if status := response.StatusCode; status != http.StatusOK {

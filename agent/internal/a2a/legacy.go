@@ -106,7 +106,9 @@ func (t legacyTransport) SendMessage(
 		metadata = rawjson.MustMarshal(m.Metadata)
 	}
 	result, err := t.call(ctx, "message/send", legacyParams{
-		Configuration: &legacyConfig{AcceptedOutputModes: []string{}, HistoryLength: r.Config.HistoryLength},
+		Configuration: &legacyConfig{
+			Blocking: !r.Config.ReturnImmediately, AcceptedOutputModes: []string{}, HistoryLength: r.Config.HistoryLength,
+		},
 		Message: &legacyMessage{
 			Kind: "message", MessageID: m.ID, TaskID: string(m.TaskID), ContextID: m.ContextID, Role: "user",
 			Parts: legacyParts(m.Parts), Metadata: metadata,

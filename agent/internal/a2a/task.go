@@ -42,8 +42,6 @@ type Task struct {
 	ArtifactQuestion string
 	// ArtifactID identifies ArtifactQuestion, whatever the history has. It is "" without one.
 	ArtifactID string
-	// interrupted says that the last artifact is LangGraph's list of open questions, and so no draft.
-	interrupted bool
 	// Prompts are the questions in Status that take only a reply that names them.
 	Prompts Prompts
 	// Crashed says that the task has failed with an exception, or without an explanation.

@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -27,14 +28,21 @@ import (
 // deleted, and state is the call's OpenCall.Task. Both methods limit their own duration.
 type OutsideAgents interface {
 	Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) agent.TaskStatus
-	// Cancel reports whether the agent has confirmed it. With ifOpen, the task may have ended already.
-	Cancel(ctx context.Context, t *agent.Tool, state json.RawMessage, ifOpen bool) (confirmed bool)
+	// Cancel makes one attempt. With ifOpen, the task may have ended already.
+	Cancel(ctx context.Context, t *agent.Tool, state json.RawMessage, ifOpen bool) agent.TaskStatus
 }
 
 // Limits on the requests to outside agents that are in flight.
 const (
 	pollsAtOnce    = 256
 	pollsPerTenant = 32
+)
+
+// A cancellation is repeated after pauses that double from firstRecancel to lastRecancel, for half an hour.
+const (
+	firstRecancel = 250 * time.Millisecond
+	lastRecancel  = time.Minute
+	maxRecancels  = 38
 )
 
 // TaskPoller is the leader's task that polls and cancels the tasks of outside agents.
@@ -93,10 +101,13 @@ func (p *TaskPoller) handle(ctx context.Context, e leader.Entry) error {
 	switch {
 	case q.State == nil:
 	case q.cancel:
-		args.Confirmed = new(p.agents.Cancel(ctx, q.tool, q.State, q.abandoned))
+		status := p.agents.Cancel(ctx, q.tool, q.State, q.abandoned)
+		args.Confirmed = &status.Canceled
+		args.CancelAgain = status.CancelAgain
 	default:
 		status := p.agents.Poll(running.NewContext(ctx, p.clock), q.tool, q.State)
 		args.Output, args.Truncated, args.Question, args.State = status.Output, status.Truncated, status.Question, status.State
+		args.CancelAgain = status.CancelAgain
 		if args.Unreachable = status.Unreachable; status.Err != nil {
 			args.Error = new(payload.ErrorOf(fault.Of(status.Err)))
 		}
@@ -148,6 +159,12 @@ func polledCall(r storage.Reader, e leader.Entry) (st *state.State, c *state.Cal
 
 func evalPolled(tx storage.Tx, a state.PollResult) (none struct{}, err error) {
 	e, _ := state.TaskPolls.Parse(a.Key)
+	if a.CancelAgain {
+		if err := cancelAgain(tx, e); err != nil {
+			return none, err
+		}
+	}
+
 	tx.Delete(a.Key)
 	st, c, err := polledCall(tx, e)
 	if c == nil {
@@ -164,12 +181,28 @@ func evalPolled(tx storage.Tx, a state.PollResult) (none struct{}, err error) {
 	case a.Question != nil && st.Phase() == state.AwaitingCalls: // a worker wouldn't learn of it, so it waits
 		err = askForTask(tx, st, c, &a)
 	default:
+		if a.Question == nil && a.State != nil {
+			c.Task.State = a.State
+		}
 		c.Task.Polls++
 		service.SchedulePoll(tx, st, c)
 		err = st.SaveCall(tx, c)
 	}
 	st.Save(tx)
 	return none, err
+}
+
+// cancelAgain schedules another cancellation of the task that an entry is for.
+func cancelAgain(tx storage.Tx, e leader.Entry) error {
+	q, err := readTaskRequest(tx, e)
+	if err != nil || q.State == nil || q.Attempts >= maxRecancels {
+		return err
+	}
+
+	at := tx.Now().Add(retry.Backoff(firstRecancel, lastRecancel, q.Attempts))
+	q.Attempts++
+	runID, callID, _ := strings.Cut(strings.TrimSuffix(e.ID, "/cancel"), "/")
+	return q.CancelAt(tx, at, e.TenantID, runID, callID)
 }
 
 // askForTask makes a parked run's call wait for the answer to its task's question, and journals that.

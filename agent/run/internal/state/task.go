@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
@@ -18,7 +19,8 @@ import (
 // A call of an outside agent waits for that agent's task. The leader polls the task (package reconcile)
 // and gives the call its outcome, or turns it into a question. Before a parked run ends by a cancel or
 // its deadline, the leader cancels its tasks, so that the journal can say whether the agents confirmed
-// that. A task whose call ends in any other way is canceled afterwards.
+// that. A task whose call ends in any other way is canceled afterwards, and so is one whose
+// cancellation has not reached its agent.
 
 // taskPollKeys has an entry {run}/{call} for the next poll of a task, and {run}/{call}/cancel, with an
 // AbandonedTask as its value, for a task whose call has ended.
@@ -44,6 +46,15 @@ type Task struct {
 type AbandonedTask struct {
 	ToolID string          `json:"tool_id"`
 	State  json.RawMessage `json:"state"`
+	// Attempts counts the cancellations that have failed.
+	Attempts int `json:"attempts,omitempty"`
+}
+
+// CancelAt has the leader cancel the task at the given time.
+func (t AbandonedTask) CancelAt(tx storage.Tx, at time.Time, tenantID, runID, callID string) error {
+	raw, err := storage.Encode(t)
+	tx.Set(TaskPolls.Key(at.UnixMilli(), tenantID, runID, callID, "cancel"), raw)
+	return err
 }
 
 // PollAt moves the call's entry in TaskPolls to ms; 0 removes it. The call has to be saved.
@@ -65,10 +76,9 @@ func (c *CallRecord) abandonTask(tx storage.Tx, tenantID string) error {
 		return nil
 	}
 	c.PollAt(tx, tenantID, 0)
-	raw, err := storage.Encode(AbandonedTask{ToolID: c.ToolID, State: c.Task.State})
-	tx.Set(TaskPolls.Key(tx.Now().UnixMilli(), tenantID, c.RunID, c.ID, "cancel"), raw)
+	abandoned := AbandonedTask{ToolID: c.ToolID, State: c.Task.State}
 	c.Task = nil
-	return err
+	return abandoned.CancelAt(tx, tx.Now(), tenantID, c.RunID, c.ID)
 }
 
 // canceled reports whether the agent has confirmed a cancel.
@@ -98,6 +108,8 @@ type PollResult struct {
 	Confirmed *bool           `json:"confirmed,omitempty"`
 	// Unreachable says that the agent has not answered a poll.
 	Unreachable bool `json:"unreachable,omitempty"`
+	// CancelAgain says that a cancellation has failed, and the task may still be open.
+	CancelAgain bool `json:"cancel_again,omitempty"`
 }
 
 // ResolveTask ends a call with the outcome of its task.

@@ -46,7 +46,7 @@ func agentsConnectCommand(a *cli.App) *cobra.Command {
 		Long: `Connect an external agent that speaks the Agent2Agent protocol (A2A). This creates a tool, which other
 agents can call, and an agent that only calls this tool: agt_travel gets tool.travel.
 
-The node reads the agent's card and pins it. If more than its version changes, calls fail until "agentos tools refresh".
+The node reads the agent's card and pins it. If its interface or security changes, calls fail until "agentos tools refresh".
 
 With --check, the node then tries the agent, prints what buyers would see, and recommends a command. Nobody is billed, but
 the messages may have effects at the agent. The check only advises: what it finds doesn't change the exit code.

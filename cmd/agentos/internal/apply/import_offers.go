@@ -2,9 +2,9 @@ package apply
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -19,8 +19,8 @@ import (
 
 // discovered is what a node has learned from a tool's server.
 type discovered struct {
-	Offers []agent.Offer   `json:"offers"`
-	Card   json.RawMessage `json:"card"`
+	Offers []agent.Offer `json:"offers"`
+	Card   *agent.Card   `json:"card"`
 }
 
 func (d *Definition) hasServer() bool {
@@ -39,7 +39,14 @@ func (d *Definition) noteServerChanges(stored members) {
 	if changes := offerChanges(before.Offers, after.Offers); changes != "" {
 		d.step.note("The server's tools differ from the export's: " + changes + ".")
 	}
-	if before.Card != nil && !approval.SameInput(before.Card, after.Card) {
+	if before.Card == nil || after.Card == nil {
+		return
+	}
+
+	if before.Card.Security == "" { // an old card has no digest to compare
+		after.Card.Security = ""
+	}
+	if !reflect.DeepEqual(before.Card, after.Card) {
 		d.step.note("The agent's card differs from the export's.")
 	}
 }
