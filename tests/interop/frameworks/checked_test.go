@@ -37,6 +37,7 @@ func TestSell_LangGraph(t *testing.T) {
 
 	s.sellAsRecommended(t, agentURL+"/a2a/"+found[0].ID, "Sells lamps.", " --repeat-message")
 	s.try(t, "answer", "crash", "conversation", "transcript", "two buyers", "question", "review")
+	t.Run("every run asks", s.everyRunAsks)
 }
 
 // TestSell_AgentFramework sells an agent of Microsoft's Agent Framework, which stores no contexts.

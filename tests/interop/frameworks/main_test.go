@@ -1,7 +1,7 @@
 // Package frameworks_test sells agents that are written with real frameworks, and calls a bought agent
 // from real frameworks and from Open WebUI. The programs come from PyPI and npm, their models are
 // scripted, and they run in network namespaces that have only loopback. The short form uses only
-// Google's ADK.
+// Google's ADK and the official A2A SDK.
 package frameworks_test
 
 import (
