@@ -53,6 +53,9 @@ const SealedURLs Feature = 23
 // OutsideAudit covers the audit record of a run's first message to an outside agent.
 const OutsideAudit Feature = 23
 
+// CardSecurity covers the digest of the security schemes in an outside agent's pinned card.
+const CardSecurity Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

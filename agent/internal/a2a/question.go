@@ -36,8 +36,6 @@ func (o *Options) readQuestion(t *Task, from *sdk.Task) {
 		return
 	}
 
-	t.interrupted = last.Name == "Interrupt"
-
 	parts := last.Parts
 	if o.HideWork {
 		parts = withoutWork(parts, false)
@@ -60,9 +58,9 @@ func (t *Task) OwnQuestion() string {
 }
 
 // Question returns what a polled task asks, or "". Its artifacts may be drafts from long before the
-// question, so the agent's last text comes first, unless an artifact is marked as the question.
+// question, so the agent's last text comes first.
 func (t *Task) Question() string {
-	if t.Explained || t.interrupted {
+	if t.Explained {
 		return t.OwnQuestion()
 	}
 	return cmp.Or(t.Status.Words(), t.ArtifactQuestion)
