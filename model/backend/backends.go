@@ -151,7 +151,7 @@ func (b *Backends) start(r Record, raw []byte) (*opened, error) {
 	o := &opened{Record: r, raw: bytes.Clone(raw), close: func() {}, isLocked: isLocked}
 	o.ConnectedBackend = model.ConnectedBackend{
 		Provider: b.o.Wrap(p), Complete: b.completer(&r), Tenants: r.Tenants, Exclusive: r.Exclusive, Hosting: r.hosting(),
-		IsPrivate: r.isPrivate,
+		IsPrivate: r.privateModels(),
 	}
 	o.Successors = func(listed []model.Info, retired string) ([]model.Info, bool) {
 		return b.rank(&r, listed).successors(retired)

@@ -60,12 +60,16 @@ func (r *Record) hosting() model.Hosting {
 	return model.OwnNetwork
 }
 
-// isPrivate is model.ConnectedBackend.IsPrivate.
-func (r *Record) isPrivate(listed []model.Info, name string) bool {
+// privateModels returns model.ConnectedBackend.IsPrivate, which is nil if no model can be private.
+func (r *Record) privateModels() func(listed []model.Info, name string) bool {
 	if !isOwnServer(r.Kind) || netscope.Of(cmp.Or(r.URL, DefaultURL(r.Kind))) == netscope.Public {
-		return false
+		return nil
 	}
+	return r.computesItself
+}
 
+// computesItself reports whether an own server runs a model on its own machine.
+func (r *Record) computesItself(listed []model.Info, name string) bool {
 	// An Ollama server passes the calls of its cloud models on to a hosted service. Such a model needn't be in
 	// the server's list, and a copy can have any name. Its tag also shows behind the OpenAI-compatible API.
 	tag := strings.ToLower(name)

@@ -59,7 +59,8 @@ var anchors = func() (a automaton) {
 
 	// An IBAN comes first, so that the byte before its word has the lowest bit.
 	beforeWord := oneOf(escapeLetters).or(hex).or(func(c byte) bool { return !alnum(c) })
-	a.add(beforeWord, letter, letter, digit.or(oneOf(" ")), digit)
+	a.add(beforeWord, letter, letter, digit, digit)
+	a.add(isCapital, isCapital, oneOf(" "), digit) // with any letters, this would match throughout prose
 
 	a.add(inClass(cLocal).or(wide), oneOf("@"), inClass(cLabel).or(wide))
 

@@ -18,7 +18,7 @@ var shortest = []string{
 	"1 (415)555-0123", "NO93\u00a08601\u00a01117\u00a0947", "MT84MALT011000012345MTLCAST001S", "o'hara@firm.de", "ann%40firm.de",
 	"hf_abcdefghijABCDEFGHIJ0123456789", "npm_abcdefghijABCDEFGHIJ0123456789", "xoxb-1a2b3c4d5e6f", "rk_live_a1b2c3d4e5",
 	"glpat-a1b2c3d4e5A1B2C3D4E5", "github_pat_a1b2c3d4e5A1B2C3D4E5x9", "AIzaa1b2c3d4e5A1B2C3D4E5a1b2c3d4e5A1B2C",
-	"ASIAIOSFODNN7EXAMPLE", strings.Repeat("name.", 20), "1e+", "Phone: 12 345", "fax 1/2345", "tel (1)2345",
+	"NO 93 8601 1117 947", "ASIAIOSFODNN7EXAMPLE", strings.Repeat("name.", 20), "1e+", "Phone: 12 345", "fax 1/2345", "tel (1)2345",
 	"some words without anything in them ",
 }
 

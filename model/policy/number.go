@@ -223,9 +223,10 @@ func (w *window) iban(i int) verdict {
 
 // spacedCountry reports whether two capitals and a space stand at i, as in "DE 89 3704".
 func (w *window) spacedCountry(i int) bool {
-	isCapital := func(c byte) bool { return 'A' <= c && c <= 'Z' }
 	return w.buf[i+2] == ' ' && isCapital(w.buf[i]) && isCapital(w.buf[i+1])
 }
+
+func isCapital(c byte) bool { return 'A' <= c && c <= 'Z' }
 
 // ibanGap is gap, but also admits a line break with the margins and quotation marks of a wrapped mail.
 func (w *window) ibanGap(i int) (c byte, n int, open bool) {
