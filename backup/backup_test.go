@@ -43,7 +43,7 @@ type archivedFile struct {
 }
 
 // archived returns a backup with these files.
-func archived(t *testing.T, files ...archivedFile) []byte {
+func archived(t testing.TB, files ...archivedFile) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
-	"github.com/nexixai/agentos/storage/replica"
 )
 
 // A job is one visit of the leader to the place of a target.
@@ -144,7 +143,7 @@ func (j *job) store(ctx context.Context, backupID string, p *tracker) (_ *Writte
 	if err != nil {
 		return nil, err
 	}
-	check := func(stored io.Reader) error { return replica.Check(p.reader(ctx, PhaseVerifying, stored, copied.Size)) }
+	check := func(stored io.Reader) error { return copied.Check(p.reader(ctx, PhaseVerifying, stored, copied.Size)) }
 	if err := j.at.put(ctx, j.name, p.reader(ctx, PhaseWriting, copied, copied.Size), copied.Size, check); err != nil {
 		return nil, err
 	}

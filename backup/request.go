@@ -77,6 +77,7 @@ func (s *Summary) Decode(value []byte) error {
 }
 
 // Check reads a backup to its end, verifies its checksums, and returns the files that it lacks, or nil.
+// It needs no key.
 func Check(backup io.Reader) (*Missing, error) {
 	var s Summary
 	err := replica.Inspect(backup, func(key string, value []byte) error {

@@ -53,6 +53,9 @@ type Options struct {
 	Seal Sealer
 	// FirstSealKey, unless nil, returns the fingerprint of the cluster's first seal key.
 	FirstSealKey func() string
+	// SealKeySince, unless nil, returns when the seal key was last replaced, or the zero time. Wake must be
+	// called after a replacement.
+	SealKeySince func() time.Time
 	// Archive, unless nil, is called after each backup.
 	Archive Archiver
 	// Outbound names the proxy and the trusted authorities.
@@ -79,6 +82,9 @@ func New(o Options) *Targets {
 	if o.FirstSealKey == nil {
 		o.FirstSealKey = func() string { return "" }
 	}
+	if o.SealKeySince == nil {
+		o.SealKeySince = func() time.Time { return time.Time{} }
+	}
 	t := &Targets{o: o, failures: make(map[string]int64)}
 	t.records = tenancy.Records[Target]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	t.task = leader.Start(leader.Options{
@@ -90,6 +96,9 @@ func New(o Options) *Targets {
 	t.gone = cache.New(cache.RecordOptions(o.Store, tenancy.DeletionKeys, "deleted tenants", wake))
 	return t
 }
+
+// Wake makes the leader check now which targets are due.
+func (t *Targets) Wake() { t.task.Wake() }
 
 // Close stops following the store. The writing of backups ends with the node's leadership, or with the store.
 func (t *Targets) Close() {

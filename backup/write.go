@@ -49,18 +49,18 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 			interval, otherwise = markInterval, markInterval
 			continue
 		}
-		if idle && !v.due().After(time.Now()) {
+		if idle && !t.due(v).After(time.Now()) {
 			delete(t.lists, v.Name) // somebody may have moved the file
 		}
 		t.task.Try(v.Name+"/deleted tenants", func() error { return t.maintain(ctx, v) })
-		if first == nil || v.due().Before(first.due()) {
+		if first == nil || t.due(v).Before(t.due(first)) {
 			first = v
 		}
 	}
 	if first == nil || !idle {
 		return otherwise, nil
 	}
-	if wait = time.Until(first.due()); wait > 0 {
+	if wait = time.Until(t.due(first)); wait > 0 {
 		return min(wait, interval), nil
 	}
 	t.task.Go(first.Name, func() error {
@@ -68,6 +68,28 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 		return nil
 	})
 	return otherwise, nil
+}
+
+// due is like Target.due, except that a replacement of the seal key also calls for a backup. Otherwise the
+// target's newest backup would need the former key, and would bring back the former secrets.
+func (t *Targets) due(v *Target) time.Time {
+	var attempted time.Time
+	if v.LastBackup != nil {
+		attempted = v.LastBackup.Time
+	}
+	if f := v.LastFailure; f != nil {
+		attempted = f.Time
+		if began, isWritten := writtenAt(t.o.ClusterID, v.Name, f.IncompleteBackup); isWritten {
+			attempted = began
+		}
+	}
+
+	scheduled := v.due()
+	replaced := t.o.SealKeySince()
+	if replaced.After(attempted) && replaced.Before(scheduled) {
+		return replaced
+	}
+	return scheduled
 }
 
 // maintain keeps a target's list of deleted tenants current. Its claim also notices a copy's backups,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
@@ -18,15 +19,16 @@ import (
 	"github.com/nexixai/agentos/tenancy/drill"
 )
 
-// BackupNote is what a backup says of itself before its data. Backups of the first releases have none.
+// BackupNote is what a backup says of itself before its data, without encryption. Backups of the first
+// releases have none.
 type BackupNote struct {
 	CreatedAt    time.Time `json:"created_at"`
 	Organization string    `json:"organization"`
 	ClusterID    string    `json:"cluster_id"`
 	StackID      string    `json:"stack_id"` // the node that made it
 	Version      string    `json:"version"`
-	// SealKey is the fingerprint of the cluster's seal key, without which nothing in the backup that is sealed can be opened; "" if the node
-	// didn't have the key.
+	// SealKey is the fingerprint of the cluster's seal key, without which the backup can't be restored. It
+	// is "" in an unencrypted backup of a node that didn't have the key.
 	SealKey string `json:"seal_key,omitempty"`
 	// FirstSealKey is the fingerprint of the cluster's first seal key, which relates the cluster to those
 	// that were restored from it. SealKeys is the cluster's list of keys. Both are empty until the seal
@@ -47,6 +49,7 @@ func (n *Node) openBackups() {
 		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.scheduledBackup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
 		Outbound: n.outboundFor(drill.Backups), CheckRoom: n.checkBackupRoom, Epoch: readStoreEpoch, Drill: n.drill() != nil,
 		DataDir: n.dir.Path, FirstSealKey: n.firstSealKey,
+		SealKeySince: func() time.Time { return n.sealKeys().Active().ActivatedAt },
 		Archive: func(ctx context.Context, names []string, put func(string, []byte) error) error {
 			return n.w.ledger.Archive(ctx, names, put) // which is opened later
 		},
@@ -56,6 +59,9 @@ func (n *Node) openBackups() {
 	}
 	n.w.backups = backup.New(o)
 	n.down.close("backup targets", n.w.backups.Close)
+	if members := n.cluster.members.Load(); members != nil {
+		members.Subscribe(n.w.backups.Wake) // the seal key may have been replaced
+	}
 	n.w.metrics.Registry.MustRegister(backupMetrics{n.w.backups.States})
 }
 
@@ -79,23 +85,59 @@ func (n *Node) backup(ctx context.Context, request backup.Request) (*replica.Bac
 	if note.ID = request.ID; request.Files != nil {
 		note.FileStore = request.Files.Folder
 	}
-	return n.w.files.Backup(ctx, request, func(files replica.Patcher) (*replica.Backup, error) {
-		return n.copyStore(ctx, note, files)
-	})
-}
 
-// copyStore returns a copy of the store, whose note names the seal key that is active in the copy.
-func (n *Node) copyStore(ctx context.Context, note BackupNote, files replica.Patcher) (*replica.Backup, error) {
-	before, err := n.storedCluster(ctx)
+	record, err := n.storedCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	active := before.SealKeys.Active()
+	copied, err := n.w.files.Backup(ctx, request, func(files replica.Patcher) (*replica.Backup, error) {
+		return n.copyStore(ctx, note, record.SealKeys, files)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	if err := n.encryptBackup(ctx, copied, record.SealKeys); err != nil {
+		copied.Close()
+		return nil, err
+	}
+	return copied, nil
+}
+
+// encryptBackup encrypts a copy of the store with the active key of a list, unless the previous release
+// may still have to restore that copy. The store's version is read after the copy was made, so the copy
+// can't have a higher one.
+func (n *Node) encryptBackup(ctx context.Context, copied *replica.Backup, keys trust.KeyList) error {
+	var isRequired bool
+	err := n.w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) (err error) {
+		isRequired, err = feature.EncryptedBackups.IsOn(s)
+		return err
+	})
+	if err != nil || !isRequired {
+		return err
+	}
+
+	if ring := n.cluster.credentials.seal; ring != nil {
+		if key, found := ring.ActiveIn(keys); found {
+			return copied.Encrypt(key)
+		}
+	}
+	return fault.New(fault.Unavailable,
+		"Cannot create a backup: this node lacks the seal key, which encrypts backups; use another node, or set "+
+			"--seal-key-file to the cluster's seal key and restart this one.")
+}
+
+// copyStore returns a copy of the store, whose note names the active key of a list. It fails unless that
+// key is still the active one in the copy.
+func (n *Node) copyStore(
+	ctx context.Context, note BackupNote, keys trust.KeyList, files replica.Patcher,
+) (*replica.Backup, error) {
+	active := keys.Active()
 	if active.Generation != trust.FirstGeneration {
-		note.FirstSealKey = before.SealKeys[0].Fingerprint
+		note.FirstSealKey = keys[0].Fingerprint
 		note.SealKey = active.Fingerprint
-		note.SealKeys = before.SealKeys.WithoutAnnounced()
+		note.SealKeys = keys.WithoutAnnounced()
 	}
 
 	raw, err := json.Marshal(note)

@@ -146,13 +146,13 @@ func stateHash(o replica.Options) (string, error) {
 // restoringKey returns the seal key that the settings name, which reading a backup needs.
 func (n *Node) restoringKey() (*trust.SealKey, error) {
 	if n.o.SealKeyFile == "" && n.o.SealKeyCommand == "" {
-		return nil, &FieldError{"seal-key-file", "is required to decrypt the secrets in the backup", "the seal key is not part of the backup; in demo mode, it is trust/seal.key in a node's data directory"}
+		return nil, &FieldError{"seal-key-file", "is required to decrypt the backup", "the seal key is not part of the backup; in demo mode, it is trust/seal.key in a node's data directory"}
 	}
 	return n.sealKey()
 }
 
 // readNote returns the note of a backup, unless it has none, the keys that decrypt its secrets, and a
-// reader of the whole backup. It refuses a wrong seal key before anything else is read.
+// reader of the decrypted backup. It refuses a wrong seal key before anything else is read.
 func readNote(backup io.Reader, key trust.SealKey) (*BackupNote, *trust.Keyring, io.Reader, error) {
 	raw, backup, err := replica.ReadAbout(backup)
 	if err != nil || raw == nil {
@@ -168,6 +168,11 @@ func readNote(backup io.Reader, key trust.SealKey) (*BackupNote, *trust.Keyring,
 			"The seal key with fingerprint %s does not match the backup of organisation %s from %s. Use the seal key with "+
 				"fingerprint %.64s.",
 			given, note.Organization, note.CreatedAt.Format("2006-01-02 15:04:05Z07:00"), note.SealKey)
+	}
+
+	backup, err = replica.Decrypt(backup, key)
+	if err != nil {
+		return nil, nil, nil, err
 	}
 
 	ring := trust.FixedKeyring(key, note.SealKeys)

@@ -42,6 +42,9 @@ func (s *Service) Backup(
 		return nil, err
 	}
 	b.ReadCloser = cancelingStream{b.ReadCloser, cancel}
+	if w.from != nil {
+		b.Readable = new(summaryPatch(w.repeatSummary)) // "backup --out" has no key, and names missing files
+	}
 	return b, nil
 }
 
@@ -64,6 +67,8 @@ type backupWriter struct {
 	key     PieceKey
 	from    *fetcher
 	summary backup.Summary
+	// encodedSummary is what writeSummary has written.
+	encodedSummary []byte
 }
 
 func completeBlobs(r storage.Reader) (blobs []*Blob, err error) {
@@ -90,10 +95,12 @@ func (w *backupWriter) patches(ctx context.Context, r storage.Reader) (patches [
 	} else {
 		patches, err = w.embedFiles(ctx, blobs)
 	}
-	summary := replica.Patch{
-		Keys: func(yield func(string, int) bool) { yield(backup.SummaryKey, summaryBytes) }, Values: w.writeSummary,
-	}
-	return append(patches, summary), err
+	return append(patches, summaryPatch(w.writeSummary)), err
+}
+
+func summaryPatch(values replica.Values) replica.Patch {
+	keys := func(yield func(string, int) bool) { yield(backup.SummaryKey, summaryBytes) }
+	return replica.Patch{Keys: keys, Values: values}
 }
 
 // embedFiles returns the patches of a self-contained backup. It looks for an outage first, because the
@@ -220,5 +227,10 @@ func (w *backupWriter) writeSummary(emit func(string, []byte) error) error {
 	if err != nil {
 		return err
 	}
-	return emit(backup.SummaryKey, append(raw, bytes.Repeat([]byte(" "), max(0, summaryBytes-len(raw)))...))
+	w.encodedSummary = append(raw, bytes.Repeat([]byte(" "), max(0, summaryBytes-len(raw)))...)
+	return w.repeatSummary(emit)
+}
+
+func (w *backupWriter) repeatSummary(emit func(string, []byte) error) error {
+	return emit(backup.SummaryKey, w.encodedSummary)
 }

@@ -68,6 +68,9 @@ func (c *content) decode(seal backup.Sealer, encoded []byte) (err error) {
 		c.data[n], err = c.open(seal, n, encoded[lengthBytes:end])
 		encoded = encoded[end:]
 	}
+	if err == nil && len(encoded) > 0 {
+		return errDamaged
+	}
 	return err
 }
 

@@ -174,7 +174,7 @@ func (r *Restorer) readCopies(ctx context.Context, batch []content) error {
 		if err == nil {
 			defer f.Close()
 			var encoded []byte
-			if encoded, err = io.ReadAll(io.LimitReader(f, c.maxEncoded())); err == nil {
+			if encoded, err = io.ReadAll(io.LimitReader(f, c.maxEncoded()+1)); err == nil {
 				err = c.decode(r.o.Seal, encoded)
 			}
 		}

@@ -23,6 +23,9 @@ type Feature int
 // OwnServers covers the field of a ruleset that lets the tenant's own model servers read values.
 const OwnServers Feature = 23
 
+// EncryptedBackups means that every backup is encrypted under the seal key.
+const EncryptedBackups Feature = 23
+
 // ExactRedaction covers what a forwarded run stores so that each target gets what its own ruleset allows,
 // and so that files and any number of values come back.
 const ExactRedaction Feature = 23

@@ -32,6 +32,7 @@ var sealers = map[string]string{
 	"peer/setup/bundle.go":                "exempt: a set-up token has a key of its own, and ends",
 	"peer/trust/keyring.go":               "exempt: it implements Seal",
 	"peer/trust/seal.go":                  "exempt: it implements Seal",
+	"storage/replica/encrypt.go":          "exempt: each backup target gets a new backup after the switch",
 	"web/console/login.go":                "exempt: the switch ends all cookies",
 }
 

@@ -31,7 +31,7 @@ func packAbout(fs vfs.FS, dir string, about []byte, patches []Patch) (*archive, 
 	return pack(fs, dir, patches)
 }
 
-// ReadAbout returns the note of a backup, or nil if it has none, and a reader of the whole backup for Restore or Check.
+// ReadAbout returns the note of a backup, or nil if it has none, and a reader of the whole backup for Decrypt.
 func ReadAbout(backup io.Reader) (about []byte, whole io.Reader, err error) {
 	var read bytes.Buffer
 	t := tar.NewReader(io.TeeReader(io.LimitReader(backup, 2*maxAbout), &read))
@@ -45,12 +45,8 @@ func ReadAbout(backup io.Reader) (about []byte, whole io.Reader, err error) {
 	return about, io.MultiReader(&read, backup), nil
 }
 
-// Check reads a backup to its end and compares the checksums of all its files. The error is ErrBackup if it is damaged or cut short.
-func Check(backup io.Reader) error {
-	return Inspect(backup, func(string, []byte) error { return nil })
-}
-
-// Inspect is like Check, and also visits the values of the backup's patches.
+// Inspect reads a backup, compares the checksums of all its files, and visits the values of its patches. Of
+// an encrypted backup, it visits only Backup.Readable. The error is ErrBackup if it is damaged or cut short.
 func Inspect(backup io.Reader, visit func(key string, value []byte) error) error {
 	a, err := readArchive(backup)
 	if err == nil {

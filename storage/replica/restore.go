@@ -22,6 +22,11 @@ type Backup struct {
 	Index uint64
 	// Size is the length of the stream in bytes.
 	Size int64
+	// Readable, unless nil, is repeated outside of the encryption, for readers that have no key. Its values
+	// are asked for after those of all patches.
+	Readable *Patch
+
+	sealer Sealer // if it is encrypted
 }
 
 // Backup returns a stream with a copy of the current state and a checksum for each file; Restore reads it. The caller must
@@ -56,6 +61,9 @@ var ErrBackup = errors.New("the file is damaged, truncated or not a backup")
 
 // unusable distinguishes a damaged backup from an error of the disk to which it is unpacked.
 func unusable(err error) error {
+	if errors.Is(err, ErrBackup) {
+		return err
+	}
 	for _, cause := range []error{io.EOF, io.ErrUnexpectedEOF, tar.ErrHeader, ErrDamaged} {
 		if errors.Is(err, cause) {
 			return fmt.Errorf("%w: %w", ErrBackup, err)
@@ -98,7 +106,7 @@ func (s *Store) restoreBackup(backup io.Reader, apply Applier) error {
 		return unusable(err)
 	}
 	if err = s.adoptBackup(path, apply, a.patches); err == nil {
-		_, err = io.Copy(io.Discard, backup) // for the writer of a pipe
+		_, err = io.Copy(io.Discard, backup) // for the writer of a pipe, and for the last checks of Decrypt
 	}
 	if err != nil {
 		s.discard()

@@ -67,7 +67,7 @@ func TestErasure_Files(t *testing.T) {
 
 	c.Equal(t)
 	for i := range c.Nodes {
-		if got := countInputs(c.Admin(t, i).Backup(t)); got != len(inputs) {
+		if got := countInputs(c.Nodes[i].DecryptedBackup(t, c.Admin(t, i))); got != len(inputs) {
 			t.Fatalf("got %d inputs in a backup before the erasure, want %d", got, len(inputs))
 		}
 	}
@@ -83,7 +83,7 @@ func TestErasure_Files(t *testing.T) {
 			n.Launch(t)
 			n.AwaitReady(t)
 		}
-		awaitNone("a backup of "+n.Name, func() []byte { return c.Admin(t, i).Backup(t) })
+		awaitNone("a backup of "+n.Name, func() []byte { return n.DecryptedBackup(t, c.Admin(t, i)) })
 	}
 
 	if form.Long() {

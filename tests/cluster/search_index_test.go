@@ -71,7 +71,7 @@ func TestSearchIndex_Files(t *testing.T) {
 	}
 
 	header := []byte(`"label":"tenant/`)
-	if !bytes.Contains(indexFiles(c.Nodes[0]), header) || bytes.Contains(root.Backup(t), header) {
+	if !bytes.Contains(indexFiles(c.Nodes[0]), header) || bytes.Contains(c.Nodes[0].DecryptedBackup(t, root), header) {
 		t.Errorf("want %s in the index files, and not in a backup", header)
 	}
 

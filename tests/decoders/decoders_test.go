@@ -114,7 +114,7 @@ func TestDecoders(t *testing.T) {
 	form.RequireReliablePools(t)
 	subjects := map[string]func(*testing.T) []row{
 		"requests": requestRows, "peers": peerRows, "answers": answerRows, "uploads": uploadRows,
-		"largest uploads": largestUploadRows, "triggers": triggerRows,
+		"largest uploads": largestUploadRows, "triggers": triggerRows, "backups": backupRows,
 	}
 	for name, rows := range subjects {
 		t.Run(name, func(t *testing.T) { // its nodes stop before the next subject is measured

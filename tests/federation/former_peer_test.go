@@ -91,7 +91,7 @@ func TestFormerPeer(t *testing.T) {
 	globex.runs(0, "peerings accept --token-file %s --yes-really", file)
 	unpair(acme)
 
-	if !bytes.Contains(globex.admin.Backup(t), []byte(marker)) {
+	if !bytes.Contains(globex.Nodes[0].DecryptedBackup(t, globex.admin), []byte(marker)) {
 		t.Fatal("the test can't see the peer's data in a backup")
 	}
 	globex.admin.Want(t, 200, "POST", "/v1/admin/tenants/"+seller.ID+":disable", nil)
@@ -99,7 +99,7 @@ func TestFormerPeer(t *testing.T) {
 	globex.awaits("deletes the tenant", "/v1/admin/tenant-deletions", func(a harness.Answer) bool {
 		return a.Str("tenant_deletions.0.status") == "deleted"
 	})
-	if bytes.Contains(globex.admin.Backup(t), []byte(marker)) {
+	if bytes.Contains(globex.Nodes[0].DecryptedBackup(t, globex.admin), []byte(marker)) {
 		t.Error("a new backup holds the peer's input or memory")
 	}
 

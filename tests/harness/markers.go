@@ -49,9 +49,3 @@ func ReadFiles(tb testing.TB, dir string) (contents []byte) {
 	}
 	return contents
 }
-
-// Backup returns a new backup of the client's node. The client must be a platform administrator.
-func (c *Client) Backup(tb testing.TB) []byte {
-	tb.Helper()
-	return c.Want(tb, 200, "POST", "/v1/admin/backup", nil).Body
-}

@@ -118,7 +118,7 @@ func TestRekey_Secrets(t *testing.T) {
 	wantList(false)
 
 	replaceSealKey(t, n, admin)
-	earlier := firstGenerationValues(admin.Backup(t))
+	earlier := firstGenerationValues(n.DecryptedBackup(t, admin))
 	if len(earlier) < 10 {
 		t.Fatalf("got %d encrypted values in the backup, want the search to find all earlier secrets", len(earlier))
 	}
@@ -161,7 +161,7 @@ func TestRekey_Secrets(t *testing.T) {
 	putAll(replacements...)
 	wantList(false, "tool tool.signed") // it keeps its private key
 
-	for value := range firstGenerationValues(admin.Backup(t)) { // the store's files may still have earlier values
+	for value := range firstGenerationValues(n.DecryptedBackup(t, admin)) { // the store's files may still have earlier values
 		if !earlier[value] {
 			t.Errorf("got the later value %s in a new backup, want none that the old key decrypts", value)
 		}

@@ -310,7 +310,7 @@ func (w *secretsWorld) inBackup(n *harness.Node) []string {
 	admin := n.Client(w.tenant.Root.Key)
 	defer admin.Close()
 
-	backup := admin.Backup(w.T)
+	backup := n.DecryptedBackup(w.T, admin)
 	if !harness.HasMarker(backup, w.visible) {
 		w.Fatal("the search doesn't find an agent's instructions in the backup")
 	}

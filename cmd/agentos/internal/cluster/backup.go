@@ -29,8 +29,8 @@ func backupCommand(a *cli.App) *cobra.Command {
 		Use:   "backup --out FILE",
 		Short: "Back up a cluster to a file",
 		Long: `Copy a running cluster's whole store, with all tenants, into a file (mode 0600). The file appears only
-when it is complete; a pipe gets the data as it is copied. To restore it, you also need the cluster's seal key, which it
-doesn't contain.
+when it is complete; a pipe gets the data as it is copied. It is encrypted, and only the cluster's present seal key
+restores it.
 
 If the file bucket doesn't serve some files, the command saves the rest, names them, and exits with 7. Such a backup
 replaces no existing FILE: it goes to FILE.incomplete.`,
@@ -207,7 +207,8 @@ func badBackup(operation string, err error, from string) error {
 			"if the cluster stored its files in an S3 bucket, pass the --files-s3 flags to restore the files to a bucket "+
 				"instead of this disk")
 	case refused != nil && refused.Code == fault.Forbidden:
-		return cli.WithHint(err, "set --seal-key-file to the seal key of the cluster that was backed up")
+		return cli.WithHint(err, "set --seal-key-file to the seal key of the cluster that was backed up; "+
+			"for a backup from before agentos cluster rekey, that is former-seal.key in the directory of the new keys")
 	case refused != nil && refused.Code == fault.UnsupportedCapability:
 		return cli.WithHint(err, "run agentos version to see the highest store version that this binary supports")
 	}

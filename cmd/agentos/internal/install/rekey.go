@@ -39,9 +39,10 @@ func RekeyCommand(a *cli.App) *cobra.Command {
 		Long: `Replace the cluster's seal key, CA, gossip key and join secrets, each member's private key, and the API's
 CA and certificates. No node restarts, and runs continue. The command needs no API key.
 
---new only generates the new keys in DIR. Save DIR outside the cluster, give its api.crt to all clients, and copy DIR
-to each member. Then run the command without --new on each member, in any order. The cluster switches when all members
-have the new key, and the last command prints what is left to do. After an interruption, repeat the command.
+--new only generates the new keys in DIR, and adds the present seal key as former-seal.key, which the existing backups
+need. Save DIR outside the cluster, give its api.crt to all clients, and copy DIR to each member. Then run the command
+without --new on each member, in any order. The cluster switches when all members have the new key, and the last
+command prints what is left to do. After an interruption, repeat the command.
 
 With - for DIR, the command only announces the seal key on standard input. Then replace the members' keys yourself, as
 under Kubernetes, and restart the members one by one.`,

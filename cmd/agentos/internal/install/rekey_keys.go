@@ -23,6 +23,7 @@ import (
 // The files of a directory from "cluster rekey --new", beside production.APICA.
 const (
 	sealKeyName   = "seal.key"
+	formerKeyName = "former-seal.key"
 	bothCAsName   = "api.crt"
 	maxKeyFileLen = 64 << 10
 )
@@ -34,10 +35,11 @@ type newKeys struct {
 	apiCA *production.CA
 }
 
-// generateKeys writes a directory with a new seal key, and with a new CA for a generated API certificate.
-// The directory belongs to the user who has called sudo.
+// generateKeys writes a directory with a new seal key, the present one, and a new CA for a generated API
+// certificate. The directory belongs to the user who has called sudo.
 func (s *session) generateKeys(ctx context.Context, dir string) error {
-	if _, err := s.describeProduction(ctx); err != nil {
+	view, err := s.describeProduction(ctx)
+	if err != nil {
 		return err
 	}
 	chain, err := s.chain()
@@ -45,8 +47,13 @@ func (s *session) generateKeys(ctx context.Context, dir string) error {
 		return err
 	}
 
+	if view.SealKey == nil {
+		return conflict("run this command on another member", "this node must have the cluster's seal key")
+	}
+
+	former := view.SealKey.Fingerprint
 	key := trust.NewSealKey()
-	files := map[string][]byte{sealKeyName: encodeSealKey(key)}
+	files := map[string][]byte{sealKeyName: encodeSealKey(key), formerKeyName: s.presentKey(former)}
 	if chain.Generated() {
 		if files[production.APICA], err = production.NewCA(s.options.Organization); err != nil {
 			return err
@@ -63,18 +70,39 @@ func (s *session) generateKeys(ctx context.Context, dir string) error {
 		return err
 	}
 
+	if files[formerKeyName] == nil {
+		s.say("warning: this machine has no file with the present seal key, which all existing backups need; "+
+			"before you continue, save the key with the fingerprint %s as %s", former, filepath.Join(dir, formerKeyName))
+	}
+
 	result := struct {
 		Directory   string `json:"directory"`
 		Fingerprint string `json:"fingerprint"`
 	}{dir, key.Fingerprint()}
 	return s.a.PrintResult(result, func(t *cli.Table) {
 		t.Row("new seal key", result.Fingerprint)
-		t.Row("next", "save "+dir+" outside the cluster; later backups need its "+sealKeyName)
+		t.Row("next", "save "+dir+" outside the cluster, and keep the directories of earlier replacements")
+		t.Row("backups", "later ones need its "+sealKeyName+", and existing ones its "+formerKeyName)
 		if chain.Generated() {
 			t.Row("then", "give "+filepath.Join(dir, bothCAsName)+" to all clients; it trusts the old and the new CA of the API")
 		}
 		t.Row("then", "copy "+dir+" to each member, and run there: "+s.command("cluster rekey "+cli.ShellQuote(dir)))
 	})
+}
+
+// presentKey returns the content for formerKeyName, or nil unless the machine's file has the key with
+// that fingerprint. The file may have a key that was only announced, or the key may not come from a file.
+func (s *session) presentKey(fingerprint string) []byte {
+	text, err := s.readNamed(s.options.SealKeyFile)
+	if err != nil {
+		return nil
+	}
+
+	key, err := parseSealKey(s.options.SealKeyFile, text)
+	if err != nil || key.Fingerprint() != fingerprint {
+		return nil
+	}
+	return encodeSealKey(key)
 }
 
 // command returns how a user runs one of this package's commands for the machine's node.
@@ -98,11 +126,11 @@ func writeKeyDir(dir string, files map[string][]byte) error {
 		return cli.UsageError("%w", err)
 	}
 
-	if err := gitignore.Protect(dir, sealKeyName, production.APICA); err != nil {
+	if err := gitignore.Protect(dir, sealKeyName, formerKeyName, production.APICA); err != nil {
 		return err
 	}
 
-	for _, name := range []string{bothCAsName, production.APICA, sealKeyName} {
+	for _, name := range []string{bothCAsName, production.APICA, formerKeyName, sealKeyName} {
 		if files[name] == nil {
 			continue
 		}

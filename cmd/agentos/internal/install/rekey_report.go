@@ -122,7 +122,7 @@ The cluster has replaced its own secrets. What is left to do:
   3. Give the clients the certificate of the API's new CA alone, so that they no longer trust the old CA.
   4. Have each peer compare the CA's fingerprint with that of agentos peerings get.
   5. Review the audit logs, take a backup, and delete the members' copies of the new keys.
-Keep the old seal key only as long as you keep backups from before now.
+Each backup target now gets a backup under the new key. Keep former-seal.key as long as you keep earlier backups.
 `, s.command("node context"))
 	return err
 }
