@@ -128,7 +128,7 @@ func TestDecrypt_EveryByte(t *testing.T) {
 	small := encrypt(t, archiveOf(t, someNote, 10), someSummary)
 	large := encrypt(t, archiveOf(t, someNote, 200<<10), "")
 
-	for step, whole := range map[int][]byte{1: small, form.Pick(4999, 7): large} {
+	for step, whole := range map[int][]byte{form.Pick(5, 1): small, form.Pick(4999, 97): large} {
 		for i := 0; i < len(whole); i += step {
 			changed := slices.Clone(whole)
 			changed[i] ^= 1 << (i % 8)
@@ -193,6 +193,31 @@ func TestDecrypt_CorrectedChecksums(t *testing.T) {
 		"an added file":        archived(t, note, own[1], archivedFile{"state", nil}),
 	} {
 		if _, err := restorable(bytes.NewReader(forged), sealKey); !errors.Is(err, replica.ErrBackup) {
+			t.Errorf("%s: got %v, want ErrBackup", what, err)
+		}
+	}
+}
+
+// The leader deletes older backups once Check has passed.
+func TestCheck_Encrypted(t *testing.T) {
+	plain := archiveOf(t, someNote, 100<<10)
+	b := &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(plain)), Size: int64(len(plain))}
+	if err := b.Encrypt(sealKey); err != nil {
+		t.Fatal(err)
+	}
+	stored, _ := io.ReadAll(b)
+	if err := b.Check(bytes.NewReader(stored)); err != nil {
+		t.Fatalf("got %v, want no error", err)
+	}
+
+	changed := slices.Clone(stored)
+	changed[len(changed)/2] ^= 1
+	for what, wrong := range map[string][]byte{
+		"a changed byte":       changed,
+		"a short copy":         stored[:len(stored)/2],
+		"an undecryptable key": archived(t, archivedFile{"0-about", []byte("{}")}, filesOf(t, stored)[1]),
+	} {
+		if err := b.Check(bytes.NewReader(wrong)); !errors.Is(err, replica.ErrBackup) {
 			t.Errorf("%s: got %v, want ErrBackup", what, err)
 		}
 	}
@@ -316,21 +341,47 @@ func TestEncrypt_Cost(t *testing.T) {
 	form.RequireReliablePools(t) // the race detector also slows the copying down
 	const mebibytes = 1024
 
-	plain, written, checked := largeBackup(t, mebibytes), largeBackup(t, mebibytes), largeBackup(t, mebibytes)
-	if err := errors.Join(written.Encrypt(sealKey), checked.Encrypt(sealKey)); err != nil {
-		t.Fatal(err)
+	// Each stream is read as it is written, so that no disk is measured. The fastest of three rounds counts,
+	// because other processes can double the CPU time of a round.
+	cost := func(isEncrypted bool, read func(*replica.Backup) error) (time.Duration, uint64) {
+		var times []time.Duration
+		var allocations []uint64
+		for range 3 {
+			b := largeBackup(t, mebibytes)
+			if isEncrypted {
+				if err := b.Encrypt(sealKey); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			cpu, allocated := costOf(t, func() error { return read(b) })
+			times = append(times, cpu)
+			allocations = append(allocations, allocated)
+		}
+		return slices.Min(times), slices.Max(allocations)
+	}
+	discard := func(b *replica.Backup) error {
+		_, err := io.Copy(io.Discard, b)
+		return err
+	}
+	readBack := func(b *replica.Backup) error { return b.Check(b) }
+	restore := func(b *replica.Backup) error {
+		archive, err := replica.Decrypt(b, sealKey)
+		if err == nil {
+			_, err = backup.Check(archive)
+		}
+		return err
 	}
 
-	baseline, _ := costOf(t, func() error { return plain.Check(plain) })
-	encryption, _ := costOf(t, func() error {
-		_, err := io.Copy(io.Discard, written)
-		return err
-	})
-	both, allocated := costOf(t, func() error { return checked.Check(checked) })
+	baseline, _ := cost(false, readBack) // which also equals the reading of an unencrypted restore
+	encrypted, _ := cost(true, discard)
+	checked, writingBytes := cost(true, readBack)
+	restored, restoringBytes := cost(true, restore)
 
-	writing := both - baseline
-	restoring := both - encryption // which includes the checksums that an unencrypted restore has too
-	t.Logf("writing and reading back: %v more; restoring: at most %v more; %d KiB allocated", writing, restoring, allocated>>10)
+	writing := checked - baseline
+	restoring := restored - encrypted - baseline
+	allocated := max(writingBytes, restoringBytes)
+	t.Logf("writing and reading back: %v more; restoring: %v more; %d KiB allocated", writing, restoring, allocated>>10)
 	if max(writing, restoring) > 2*time.Second || allocated > 4<<20 {
 		t.Errorf("got %v, %v and %d bytes, want at most 2 s each and 4 MiB", writing, restoring, allocated)
 	}

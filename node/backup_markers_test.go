@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -40,16 +41,19 @@ func TestBackups_HaveNoContent(t *testing.T) {
 	acme.do("POST", "/v1/admin/tenants/tnt_gone:disable", "")
 	acme.do("DELETE", "/v1/admin/tenants/tnt_gone", "")
 
-	markers := map[string]bool{"zq9filetext": true, "zq9tenantname": true} // the first is only in the file bucket
-	acme.scan(func(key string, value []byte) {
-		for _, found := range marker.FindAll(fmt.Appendln(nil, key, string(value)), -1) {
-			if len(found) >= len("zq9hook") { // a shorter text occurs by chance
-				markers[string(found)] = true
-			}
+	var export bytes.Buffer
+	acme.must(acme.admin.ExportTenant(t.Context(), busyTenant, &export))
+
+	// An export lacks secrets, settings and what was deleted, and has the files in Base64.
+	const others = "zq9filetext zq9tenantname zq9query zq9header zq9body zq9toolkey zq9toolurl zq9bucketkey zq9session"
+	markers := map[string]bool{}
+	for _, found := range marker.FindAllString(export.String()+" "+others, -1) {
+		if len(found) >= len("zq9hook") { // a shorter text occurs by chance
+			markers[found] = true
 		}
-	})
-	if len(markers) < 20 {
-		t.Fatalf("got the markers %v in the store, want at least 20", markers)
+	}
+	if len(markers) < 25 {
+		t.Fatalf("got the markers %v, want at least 25", markers)
 	}
 
 	written := acme.backUpEverywhere()
@@ -85,33 +89,46 @@ func (o *organisation) backUpEverywhere() map[string][]byte {
 	o.Helper()
 	dir := o.TempDir()
 	bucket := new(s3server.Bucket)
-	s3 := httptest.NewServer(bucket)
+	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.URL.Path == "/backups/" { // the fake has no listings
+			_, _ = io.WriteString(w, "<ListBucketResult><Name>backups</Name></ListBucketResult>")
+			return
+		}
+		bucket.ServeHTTP(w, r)
+	}))
 	o.Cleanup(s3.Close)
-
-	o.until(func() string { // only countersigned pages are copied to a target
-		missing := "the ledger has no countersigned page"
-		o.scan(func(key string, value []byte) {
-			if strings.HasPrefix(key, "ledger/") && bytes.Contains(value, []byte(`"countersignature"`)) {
-				missing = ""
-			}
-		})
-		return missing
-	})
 
 	for name, settings := range map[string]string{
 		"whole":       fmt.Sprintf(`"directory":%q`, dir),
 		"incremental": fmt.Sprintf(`"directory":%q,"incremental":true`, dir),
-		"bucket":      fmt.Sprintf(`"s3":{"endpoint":%q,"region":"test","bucket":"backups","access_key_id":"a","secret_access_key":"b"}`, s3.URL),
+		"bucket": fmt.Sprintf(`"s3":{"endpoint":%q,"region":"test","bucket":"backups","access_key_id":"a",
+			"secret_access_key":"not-a-real-secret"}`, s3.URL),
 	} {
 		path := "/v1/admin/backup-targets/" + name
 		o.do("PUT", path, `{"backup_target":{`+settings+`}}`)
 		o.until(func() string {
-			if target := o.do("GET", path, ""); member(target, "backup_target", "last_backup") == nil {
+			target := o.do("GET", path, "")["backup_target"]
+			if failure := member(target, "last_failure"); failure != nil {
+				o.Fatalf("%s: got %v, want a backup", name, failure)
+			}
+			if member(target, "last_backup") == nil {
 				return fmt.Sprint("the target has no backup: ", target)
 			}
 			return ""
 		})
 	}
+
+	polls := 0
+	o.until(func() string {
+		if found, _ := filepath.Glob(filepath.Join(dir, "*.json.gz")); len(found) > 0 {
+			return ""
+		}
+		polls++
+		if polls%100 == 0 { // a page is copied only once it is countersigned
+			o.do("POST", "/v1/admin/backup-targets/whole:run", "")
+		}
+		return "the target has no billing records"
+	})
 
 	var file bytes.Buffer
 	_, err := o.admin.Backup(o.Context(), &file, nil)

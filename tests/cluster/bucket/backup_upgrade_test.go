@@ -48,8 +48,8 @@ func TestBackups_EncryptedOnceFinal(t *testing.T) {
 		target := c.Admin(t, 0).Want(t, 200, "GET", "/v1/admin/backup-targets/nightly", nil)
 		file := filepath.Join(dir, target.Str("backup_target.last_backup.name"))
 		content, err := os.ReadFile(file)
-		if err != nil || bytes.Contains(content, []byte(tn.Agent)) == wantEncrypted {
-			t.Fatalf("%s: got %v, want the agent's id to be readable: %t", file, err, !wantEncrypted)
+		if err != nil || bytes.Contains(content, []byte("encrypted.age")) != wantEncrypted {
+			t.Fatalf("%s: got the other form or the error %v, want encryption: %t", file, err, wantEncrypted)
 		}
 		return file
 	}
@@ -67,7 +67,9 @@ func TestBackups_EncryptedOnceFinal(t *testing.T) {
 	restore(suite.Binary(t), backUp(false), "stk_before")
 
 	n.Stop(t)
-	clustertest.StartWith(t, c, n, suite.Binary(t))
+	n.Binary = suite.Binary(t)
+	n.Launch(t)
+	n.AwaitReady(t)
 	restore(released, backUp(false), "stk_rolled_back")
 
 	operate(n.Binary, "cluster", "finalize")
