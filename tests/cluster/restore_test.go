@@ -147,7 +147,7 @@ func TestRestore_Refused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	go func() { _, _ = w.Write(whole[:len(whole)/2]) }()
+	go func() { _, _ = w.Write(whole[:len(whole)-1]) }() // half of a small backup has no whole chunk to decrypt
 	if !harness.Poll(bound, 20*time.Millisecond, func() bool {
 		made, _ := filepath.Glob(filepath.Join(at, "restoring", "store", "st", "*", "*"))
 		return len(made) > 0
