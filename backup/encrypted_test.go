@@ -18,6 +18,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"filippo.io/age"
+
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tests/form"
@@ -334,7 +336,26 @@ func costOf(t *testing.T, work func() error) (time.Duration, uint64) {
 	return cpuAfter - cpuBefore, bytesAfter - bytesBefore
 }
 
-// Encryption adds at most 2 s of CPU time to writing 1 GiB and reading it back, and to restoring it. Its
+// cipherCost returns the CPU time in which package age alone encrypts so many mebibytes.
+func cipherCost(t *testing.T, mebibytes int) time.Duration {
+	identity, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	mebibyte := make([]byte, 1<<20)
+	cpu, _ := costOf(t, func() error {
+		w, err := age.Encrypt(io.Discard, identity.Recipient())
+		for i := 0; i < mebibytes && err == nil; i++ {
+			_, err = w.Write(mebibyte)
+		}
+		return err
+	})
+	return cpu
+}
+
+// Encryption adds at most 2 s of CPU time to writing 1 GiB and reading it back, and to restoring it. On a
+// machine where the cipher alone takes about that long, it adds at most 1.3 times the cipher's time. Its
 // memory doesn't grow with the size.
 func TestEncrypt_Cost(t *testing.T) {
 	form.RequireLong(t)
@@ -381,8 +402,12 @@ func TestEncrypt_Cost(t *testing.T) {
 	writing := checked - baseline
 	restoring := restored - encrypted - baseline
 	allocated := max(writingBytes, restoringBytes)
-	t.Logf("writing and reading back: %v more; restoring: %v more; %d KiB allocated", writing, restoring, allocated>>10)
-	if max(writing, restoring) > 2*time.Second || allocated > 4<<20 {
-		t.Errorf("got %v, %v and %d bytes, want at most 2 s each and 4 MiB", writing, restoring, allocated)
+	cipher := cipherCost(t, mebibytes)
+	t.Logf("writing and reading back: %v more; restoring: %v more; the cipher alone: %v; %d KiB allocated",
+		writing, restoring, cipher, allocated>>10)
+
+	limit := max(2*time.Second, cipher*13/10)
+	if max(writing, restoring) > limit || allocated > 4<<20 {
+		t.Errorf("got %v, %v and %d bytes, want at most %v each and 4 MiB", writing, restoring, allocated, limit)
 	}
 }

@@ -14,6 +14,8 @@ type automaton struct {
 	first, last uint64      // the first and the last position of each anchor
 	size        int
 
+	// iban is the last position of the anchor of IBANs.
+	iban uint64
 	// number is the last position of the anchor of numbers, and inNumber has the bytes that it accepts.
 	number   uint64
 	inNumber [256]bool
@@ -59,8 +61,8 @@ var anchors = func() (a automaton) {
 
 	// An IBAN comes first, so that the byte before its word has the lowest bit.
 	beforeWord := oneOf(escapeLetters).or(hex).or(func(c byte) bool { return !alnum(c) })
-	a.add(beforeWord, letter, letter, digit, digit)
-	a.add(isCapital, isCapital, oneOf(" "), digit) // with any letters, this would match throughout prose
+	a.add(beforeWord, letter, letter, digit.or(oneOf(" ")), digit)
+	a.iban = 1 << (a.size - 1)
 
 	a.add(inClass(cLocal).or(wide), oneOf("@"), inClass(cLabel).or(wide))
 
@@ -103,13 +105,20 @@ func shapeBytes(list []shape, i int) byteSet {
 // begin. It is empty, at the end of the text, if there is none.
 func nextCandidates(text string, i int) (from, to int) {
 	state := uint64(1) // a word may begin at i
-	for to = i; ; state &^= anchors.number {
+	for to = i; ; state &^= anchors.last {
 		state, to = nextAnchor(text, to, state)
 		found := state & anchors.last
 		if found == 0 {
 			return len(text), len(text)
 		}
-		if found != anchors.number || mayBeNumber(text[to-numberAnchor:]) {
+
+		if found&anchors.number != 0 && !mayBeNumber(text[to-numberAnchor:]) {
+			found &^= anchors.number
+		}
+		if found&anchors.iban != 0 && !mayBeIBAN(text[to-ibanAnchor:]) {
+			found &^= anchors.iban
+		}
+		if found != 0 {
 			break
 		}
 	}
@@ -133,6 +142,16 @@ func nextAnchor(text string, i int, state uint64) (_ uint64, end int) {
 		}
 	}
 	return state, i
+}
+
+// ibanAnchor is the length of the anchor of IBANs, without the byte before its word.
+const ibanAnchor = 4
+
+// mayBeIBAN rules out the words before a number that prose is full of: only capitals may have a space
+// before the check digits. text begins with the anchor.
+func mayBeIBAN(text string) bool {
+	hasCapitals := isCapital(text[0]) && isCapital(text[1])
+	return text[2] != ' ' || hasCapitals
 }
 
 // numberAnchor is the length of the anchor of numbers.
