@@ -112,6 +112,10 @@ func (p *Plan) answerIn(r *tool.A2AResult, whole json.RawMessage) (answer []byte
 		_, why := p.answerOf(string(value), r.Files, true)
 		return why == ""
 	}
+	if len(p.OutputSchema) > 0 {
+		whole = r.Artifacts
+	}
+
 	switch {
 	case r.Data != nil && fits(r.Data):
 		return r.Data, false

@@ -80,8 +80,10 @@ type a2aState struct {
 	Artifact string `json:"artifact,omitempty"`
 	// Lingering says that the response to the last answer still required input, and had no new question.
 	Lingering bool `json:"lingering,omitempty"`
-	// Wording is a digest of the last question's text, if that came with the state.
+	// Wording is a digest of the last question, if that came with the state.
 	Wording string `json:"wording,omitempty"`
+	// Recorded is the timestamp of the last question's status, or 0 if the agent's timestamps prove nothing.
+	Recorded int64 `json:"recorded,omitempty,string"`
 	// Failures counts the polls that the agent has answered with an error since it last showed the task.
 	Failures int `json:"failures,omitempty"`
 	// Blocking is that of the card at the time of the first message.

@@ -197,6 +197,8 @@ type A2AResult struct {
 	Data json.RawMessage
 	// Words is all of the output but Files, as a person reads it.
 	Words string
+	// Artifacts is the output without what the final status adds.
+	Artifacts json.RawMessage
 	// Files describes the files that were stored, or is nil.
 	Files json.RawMessage
 	// More says that the output has further data parts, links, or the texts of files.
@@ -208,7 +210,7 @@ type A2AResult struct {
 func A2AResultOf(output json.RawMessage) (r A2AResult) {
 	var c a2a.Content
 	if json.Unmarshal(output, &c) != nil {
-		return A2AResult{Words: string(output), More: true}
+		return A2AResult{Words: string(output), Artifacts: output, More: true}
 	}
 	var files []file.Description
 	for _, f := range c.Files {
@@ -223,7 +225,19 @@ func A2AResultOf(output json.RawMessage) (r A2AResult) {
 		r.Files = rawjson.MustMarshal(files)
 	}
 
+	r.Artifacts = output
+	if c.Status != nil {
+		artifacts := c
+		artifacts.Status = nil
+		r.Artifacts = rawjson.MustMarshal(artifacts)
+	}
+
 	takeStored(&c)
+	text := strings.TrimSpace(c.Text)
+	isDocument := strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")
+	if isDocument && json.Valid([]byte(text)) { // a closing remark would keep programs from reading it
+		c.Status = nil
+	}
 	r.Words = c.Words()
 	return r
 }

@@ -43,7 +43,8 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 		return c.pollFailed(ctx, err)
 	}
 
-	tookAnswer := c.state.Lingering && task.State != a2a.InputRequired
+	progressed := task.State != a2a.InputRequired || c.state.hasNewStatus(task)
+	tookAnswer := c.state.Lingering && progressed
 	if tookAnswer {
 		c.keepQuestion(task)
 	}
@@ -58,13 +59,14 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	case task.State == a2a.InputRequired && asked.lingers: // a second answer would reach the next question
 	case task.State == a2a.InputRequired && asked.repeated && age < oldQuestionGrace:
 	case task.State == a2a.InputRequired && !c.state.NoQuestions:
+		c.state.Wording = task.Wording() // before the files get their links
+		c.state.Recorded = task.Recorded
 		if c.linkFiles(ctx, &task.Status) != nil { // the next poll gets the question again
 			break
 		}
 		task.Prompts.Restore(c.state.Prompts)
 		c.state.Prompts = task.Prompts
 		c.state.ask(asked)
-		c.state.Wording = task.Wording()
 		status.State = c.state.encode()
 		status.Question, status.Err = questionOf(task, asked.kept)
 	case task.State == a2a.InputRequired, task.State == a2a.AuthRequired:
@@ -117,6 +119,9 @@ func (c *a2aCall) pollFailed(ctx context.Context, err error) agent.TaskStatus {
 // A message can't name the question that it answers.
 func (c *a2aCall) hasMovedOn(ctx context.Context) bool {
 	task, err := c.get(ctx)
+	if err != nil || task.Recorded != c.state.Recorded { // some agents stamp each response
+		c.state.Recorded = 0
+	}
 	if err != nil {
 		return false
 	}
@@ -124,6 +129,11 @@ func (c *a2aCall) hasMovedOn(ctx context.Context) bool {
 	bothWorded := task.Wording() != "" && c.state.Wording != ""
 	reworded := bothWorded && task.Wording() != c.state.Wording
 	return task.State != a2a.InputRequired || reworded
+}
+
+// hasNewStatus reports whether the task is known to have recorded a status since its last question.
+func (s *a2aState) hasNewStatus(task *a2a.Task) bool {
+	return s.Recorded != 0 && task.Recorded > s.Recorded
 }
 
 // askedQuestion is what a polled task asks, if it requires input.
@@ -185,7 +195,7 @@ func (c *a2aCall) keepQuestion(task *a2a.Task) {
 
 	text := cutQuestion(task.OwnQuestion())
 	nothingNew := text == "" || task.StatusID == c.state.Asked || c.state.repeatsArtifact(task)
-	c.state.Lingering = c.state.Answers > 0 && nothingNew && !c.state.Blocking
+	c.state.Lingering = c.state.Answers > 0 && nothingNew && !c.state.Blocking && !c.state.hasNewStatus(task)
 	if text != "" && !c.state.Lingering {
 		c.state.Kept = &keptQuestion{ID: task.StatusID, Text: text}
 		c.state.Artifact = cmp.Or(task.ArtifactID, c.state.Artifact)

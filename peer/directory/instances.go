@@ -55,11 +55,14 @@ func (d *Directory) admit(ctx context.Context, peeringID, stackID string, claima
 		}
 		return answering
 	})
-	if err != nil || holder.ID == claimant.ID || d.isNewCA(r, stackID, issuer) {
+	if err != nil || holder.ID == claimant.ID {
 		return err
 	}
 	duplicate := instance.Duplicate{Organization: node.Organization, ClusterID: node.ClusterID, StackID: stackID}
 	d.o.Duplicates.Record(duplicate, claimant.Address)
+	if d.isNewCA(r, stackID, issuer) {
+		return nil
+	}
 	return fault.New(fault.Unavailable,
 		"Two processes are running as node %s. If you moved the node, stop the old process and restart the new process.",
 		stackID).With("service", "federation").With("reason", duplicateIdentity)

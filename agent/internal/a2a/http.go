@@ -173,7 +173,7 @@ func (t *roundTripper) RoundTrip(request *http.Request) (*http.Response, error) 
 		}
 	}
 
-	t.last = withoutTimestamp(t.o.Credentials.Bytes(body))
+	t.last = withoutBadTimestamp(t.o.Credentials.Bytes(body))
 	response.Body = io.NopCloser(bytes.NewReader(t.last))
 	return response, nil
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	sdk "github.com/a2aproject/a2a-go/v2/a2a"
 	"github.com/a2aproject/a2a-go/v2/a2aclient"
@@ -86,8 +87,9 @@ type legacyResult struct {
 	legacyMessage
 	ID     string
 	Status *struct {
-		State   string
-		Message *legacyMessage
+		Timestamp *time.Time `json:"timestamp"`
+		State     string
+		Message   *legacyMessage
 	}
 	Artifacts []struct {
 		Parts    []legacyPart
@@ -177,7 +179,8 @@ func (r *legacyResult) task(err error) (*sdk.Task, error) {
 	}
 	state := sdk.TaskStateFromString("TASK_STATE_" + strings.ToUpper(strings.ReplaceAll(r.Status.State, "-", "_")))
 	t := &sdk.Task{
-		ID: sdk.TaskID(r.ID), ContextID: r.ContextID, Status: sdk.TaskStatus{State: state, Message: r.Status.Message.message()},
+		ID: sdk.TaskID(r.ID), ContextID: r.ContextID,
+		Status:   sdk.TaskStatus{State: state, Message: r.Status.Message.message(), Timestamp: r.Status.Timestamp},
 		Metadata: convertMetadata(r.Metadata),
 	}
 	for _, a := range r.Artifacts {

@@ -35,6 +35,8 @@ type Task struct {
 	// and of ArtifactQuestion.
 	Status   Content
 	StatusID string
+	// Recorded is the timestamp of the status in Unix nanoseconds, or 0.
+	Recorded int64
 	// Explained says that Status came with the state, and isn't an earlier message.
 	Explained bool
 	// ArtifactQuestion is the data of the last artifact in words, if the task requires input and
@@ -99,6 +101,9 @@ func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 	state := strings.ToLower(strings.TrimPrefix(from.Status.State.String(), "TASK_STATE_"))
 	t := &Task{ID: string(from.ID), ContextID: from.ContextID, State: State(strings.ReplaceAll(state, "_", "-"))}
 	t.Explained = from.Status.Message != nil
+	if at := from.Status.Timestamp; at != nil {
+		t.Recorded = at.UnixNano()
+	}
 
 	said := lastMessage(from)
 	if said != nil {

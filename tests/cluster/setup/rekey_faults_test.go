@@ -103,7 +103,8 @@ func TestRekey_AbsentMembers(t *testing.T) {
 	t.Log("the key is announced on standard input, and the members restart one by one")
 	a.run("mkdir fifth && cp fourth/api-ca.pem fifth && (umask 077; head -c 32 /dev/urandom | base64 >fifth/seal.key)")
 	w.distribute("fifth")
-	b.run("env -u AGENTOS_CONFIG agentos cluster rekey - --data-dir $ETC/data <fifth/seal.key", "stk_a, stk_b, stk_c")
+	b.run("env -u AGENTOS_CONFIG agentos cluster rekey - --data-dir $ETC/data <fifth/seal.key", "stk_a, stk_b, stk_c",
+		"save the present seal key")
 	for _, m := range w.members {
 		m.kill()
 		m.run("cp fifth/seal.key $ETC/keys")

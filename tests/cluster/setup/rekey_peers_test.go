@@ -70,6 +70,9 @@ func TestRekey_PeerWasDown(t *testing.T) {
 			globex.await("agentos peerings get acme | grep 'their fingerprint *" + fingerprintIn(output) + "'")
 			w.wantForwarding()
 			leaked.await("! " + buy)
+			if remedy == "by itself" {
+				globex.run("agentos cluster status", "A second process")
+			}
 
 			a.await("! agentos cluster status | grep 'retired CA'")
 			a.run("! agentos peerings get globex | grep retired")

@@ -110,6 +110,7 @@ func (s *session) announceKey(ctx context.Context, force bool) error {
 	}
 
 	if !response.Loaded {
+		s.say("first: save the present seal key as %s outside the cluster, because all existing backups need that key", formerKeyName)
 		s.say("next: give each member the new seal key and a new key for the API, and restart the members one by one")
 	}
 	return s.reportRekey(ctx, response)
