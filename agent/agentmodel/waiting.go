@@ -143,6 +143,7 @@ func (c *Call) unrecognised(open []run.Call, decisions []approval.Decision) stri
 func (c *Call) mayApprove() bool { return c.r.Actor.Auth.Has(tenancy.CallsApprove) }
 
 func (c *Call) resolveCall(ctx context.Context, call *run.Call, outcome run.Resolve) error {
+	outcome.NamesQuestion = true // by its code
 	_, index, err := c.s.Runs.ResolveCall(ctx, c.r.Actor, call.RunID, call.ID, outcome)
 	c.run.Index = max(c.run.Index, index)
 	return err

@@ -112,7 +112,13 @@ type Resolve struct {
 	// Input replaces the input of a call that is approved.
 	Input json.RawMessage `json:"input,omitempty"`
 	Attached
+
+	// NamesQuestion says that the caller has checked which question Output answers.
+	NamesQuestion bool `json:"-"`
 }
+
+// RepeatedAnswer is the reason with which an answer is refused that may have been meant for an earlier question.
+const RepeatedAnswer = "repeated_answer"
 
 // RequiredScope returns what somebody must be allowed to do who resolves a call.
 func (n Needs) RequiredScope() tenancy.Scope {

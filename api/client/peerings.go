@@ -17,9 +17,10 @@ type Peering struct {
 	Fingerprints struct {
 		Ours   string `json:"ours"`
 		Theirs string `json:"theirs"`
-		// OursRetired says that the other side still knows this organisation by a retired CA.
-		OursRetired bool `json:"ours_retired,omitempty"`
 	} `json:"fingerprints"`
+	// OurCARetired says that Fingerprints.Ours is that of a retired CA, which the other side still accepts.
+	OurCARetired bool `json:"our_ca_retired,omitempty"`
+
 	Exports   []Grant   `json:"exports"` // what they may do here
 	Imports   []Grant   `json:"imports"` // what we may do there
 	Addresses []string  `json:"addresses"`

@@ -242,10 +242,15 @@ func (t *tools) answerQuestion(ctx context.Context, call *server.Call) (*server.
 		return nil, fault.New(fault.Forbidden, "Cannot approve a tool call over MCP; a person must approve it.")
 	}
 	question := w.open[i]
-	_, err = t.api.ResolveCall(ctx, question.RunID, question.ID, client.Resolve{Output: args.Answer})
+	api := t.api
+	if questionID(question) == args.QuestionID { // so the answer is no repetition
+		api = api.With(client.Call{IdempotencyKey: id.New(id.Idempotency)})
+	}
+
+	_, err = api.ResolveCall(ctx, question.RunID, question.ID, client.Resolve{Output: args.Answer})
 	var text string
 	if fault.Is(err, fault.InvalidRequest) && json.Unmarshal(args.Answer, &text) == nil && json.Valid([]byte(text)) {
-		_, err = t.api.ResolveCall(ctx, question.RunID, question.ID, client.Resolve{Output: json.RawMessage(text)})
+		_, err = api.ResolveCall(ctx, question.RunID, question.ID, client.Resolve{Output: json.RawMessage(text)})
 	}
 	if err != nil {
 		return nil, err

@@ -59,6 +59,9 @@ const OutsideAudit Feature = 23
 // CardSecurity covers the digest of the security schemes in an outside agent's pinned card.
 const CardSecurity Feature = 23
 
+// RepeatedAnswers covers the record of which question each answer to a call was for.
+const RepeatedAnswers Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

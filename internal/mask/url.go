@@ -15,6 +15,8 @@ var (
 	password = regexp.MustCompile(`^([^/]*//[^:]*:).+@`)
 	// versionWord matches the v2 in orders-api-v2.
 	versionWord = regexp.MustCompile(`(^|[-_.])[vV]\d{1,2}($|[-_.])`)
+	// capitalsInRow matches two capitals without a letter between them.
+	capitalsInRow = regexp.MustCompile(`[A-Z]{2}`)
 	// escapedAsterisks matches Asterisks as a library for URLs may write them.
 	escapedAsterisks = regexp.MustCompile(`(%2[aA]){8}`)
 )
@@ -59,7 +61,28 @@ func isKey(part string) bool {
 	if decoded, err := url.PathUnescape(part); err == nil {
 		part = decoded
 	}
-	return mayBeKey(part) && !isOrdinary("", versionWord.ReplaceAllString(part, "-"))
+
+	isRandom := mayBeKey(part) || hasRandomCase(part)
+	return isRandom && !isOrdinary("", versionWord.ReplaceAllString(part, "-"))
+}
+
+// hasRandomCase reports whether a long word has as many capitals as a random key that happens to lack
+// digits. A name in camel case has fewer, or none in a row.
+func hasRandomCase(word string) bool {
+	var upper, lower int
+	for _, c := range word {
+		switch {
+		case 'A' <= c && c <= 'Z':
+			upper++
+		case 'a' <= c && c <= 'z':
+			lower++
+		default:
+			return false
+		}
+	}
+
+	isBalanced := 4*min(upper, lower) >= len(word)
+	return len(word) >= MinOpaque && isBalanced && capitalsInRow.MatchString(word)
 }
 
 func maskPair(pair string) string {

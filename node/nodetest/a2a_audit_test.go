@@ -48,6 +48,12 @@ func TestOutsideAgent_Audit(t *testing.T) {
 	open := run("agt_repairs", "public", "work")
 	awaitRun(t, at, open, func(*client.Run) bool { return len(remote.Messages()) == 4 })
 
+	for _, spelling := range []string{host + ":3003", "https://" + host + ":3003/card.json"} {
+		if page := result(at.Audit(client.AuditFilter{Peer: spelling}).Page(ctx, "", 10))(t); len(page.Items) != 3 {
+			t.Errorf("%s: got %d records, want the host's 3", spelling, len(page.Items))
+		}
+	}
+
 	var got []string
 	for r, err := range at.Audit(client.AuditFilter{Peer: host}).All(ctx) {
 		result(0, err)(t)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
@@ -101,6 +102,25 @@ func TestOutsideAgent_RepeatedAnswer(t *testing.T) {
 			keyed := d.With(client.Call{TenantID: tenant, IdempotencyKey: c.RequestedAt.String()})
 			return func() {
 				result(keyed.ResolveCall(t.Context(), c.RunID, c.ID, client.Resolve{Output: []byte(`"yes"`)}))(t)
+			}
+		},
+		"no idempotency key": func(t *testing.T, c client.OpenCall) func() {
+			yes := client.Resolve{Output: []byte(`"yes"`)}
+			isFirst := strings.Contains(string(c.Input), "Where to?")
+			sent := false
+
+			return func() {
+				_, err := d.ResolveCall(t.Context(), c.RunID, c.ID, yes)
+				isRefused := err != nil && fault.Of(err).Details["reason"] == "repeated_answer"
+				if want := sent || !isFirst; isRefused != want {
+					t.Errorf("got %v, want a refusal: %t", err, want)
+				}
+				sent = true
+
+				if !isFirst {
+					keyed := d.With(client.Call{TenantID: tenant, IdempotencyKey: c.RunID})
+					result(keyed.ResolveCall(t.Context(), c.RunID, c.ID, yes))(t)
+				}
 			}
 		},
 		"MCP": func(t *testing.T, c client.OpenCall) func() {

@@ -289,6 +289,6 @@ func (s *Service) described(p registry.Peering) *registry.Peering {
 	}
 
 	cluster := s.o.Cluster()
-	p.Fingerprints.OursRetired = p.AcceptsRetiredCA(cluster.RetiredFingerprints())
+	p.OurCARetired = p.AcceptsRetiredCA(cluster.RetiredFingerprints())
 	return withoutBundle(p)
 }

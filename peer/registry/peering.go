@@ -63,6 +63,8 @@ type Peering struct {
 	PseudonymKey string `json:"pseudonym_key,omitempty"`
 	// Detached is the text of a Detachment. It is not stored: each node sees its own.
 	Detached string `json:"detached,omitempty"`
+	// OurCARetired is the result of AcceptsRetiredCA. It is not stored.
+	OurCARetired bool `json:"our_ca_retired,omitempty"`
 	// Budgets has the state of the exports' budgets. It is not stored: see ReadBudgets.
 	Budgets []BudgetStatus `json:"budgets,omitempty"`
 	// Bundle is their CA in PEM: the certificates of one trust domain, never merged with those of another.
@@ -73,8 +75,6 @@ type Peering struct {
 type Fingerprints struct {
 	Ours   string `json:"ours"`
 	Theirs string `json:"theirs"`
-	// OursRetired is set for operators if Peering.AcceptsRetiredCA holds. It is not stored.
-	OursRetired bool `json:"ours_retired,omitempty"`
 }
 
 // AcceptsRetiredCA reports whether the other side, as far as is known, still trusts one of the CAs

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -143,6 +144,7 @@ func (q *request) resolveCall() error {
 
 func (q *request) resolve(runID, callID string) (*client.OpenCall, error) {
 	var r client.Resolve
+	api := q.api
 	switch q.form("do") {
 	case "approve", "deny":
 		r = client.Resolve{Decision: q.form("do"), Reason: q.form("reason")}
@@ -160,10 +162,13 @@ func (q *request) resolve(runID, callID string) (*client.OpenCall, error) {
 		if err := q.checkQuestion(runID, callID); err != nil {
 			return nil, err
 		}
+		if q.form("asked") != "" { // so the answer is no repetition
+			api = api.With(client.Call{IdempotencyKey: id.New(id.Idempotency)})
+		}
 	default:
 		return nil, fault.Invalid("do", "The action must be \"approve\", \"deny\" or \"answer\".")
 	}
-	return q.api.ResolveCall(q.r.Context(), runID, callID, r)
+	return api.ResolveCall(q.r.Context(), runID, callID, r)
 }
 
 // checkQuestion refuses the form of an earlier question of a call, which keeps its id if it asks again.

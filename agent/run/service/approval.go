@@ -164,7 +164,7 @@ func readVerdict(r storage.Reader, k state.Keys, a *Resolving) (pending bool, re
 		return false, nil
 	}
 	if st.Status.Final() { // its calls are forgotten
-		late := errLate(r, st, a.CallID)
+		late := st.ErrLate(r, a.CallID)
 		if by, _ := fault.Of(late).Details["by"].(string); by != "" && !strings.HasPrefix(by, a.By.Principal+"@") {
 			return false, late
 		}
@@ -176,7 +176,7 @@ func readVerdict(r storage.Reader, k state.Keys, a *Resolving) (pending bool, re
 	case c.IsOpen():
 		return false, c.Refused.Refusal()
 	case c.Journaled && !c.Resolved.Matches(&a.Resolve): // somebody at the executor was first
-		return false, errResolved(c.Resolved.Describe(), c.Resolved.By)
+		return false, state.ErrResolved(c.Resolved.Describe(), c.Resolved.By)
 	default:
 		return !c.Journaled, nil
 	}

@@ -2,13 +2,10 @@ package service
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"unicode/utf8"
 
-	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -102,7 +99,7 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 			return err
 		}
 		if st.Status.Final() {
-			return errLate(v, st, callID)
+			return st.ErrLate(v, callID)
 		}
 		stored, err = k.ReadCall(v, callID)
 		return err
@@ -163,6 +160,7 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 		out.Idem = &tenancy.Idempotency{Principal: by.Auth.Principal.ID, Operation: by.Idem.Operation, Key: by.Idem.Key}
 		out.Idem.RequestHash = run.Hash(by.Idem.Key, string(given))
 	}
+	out.MayBeRepeated = by.Idem == nil && !r.NamesQuestion && !fromOrigin // Preview 10's origins send no key
 	if concealed != nil {
 		out.Values = concealed.Values
 	}
@@ -185,6 +183,8 @@ type Resolving struct {
 	// Idem is the idempotency key of an answer, or nil. A call that asks again keeps its id, so only the
 	// key tells a repetition from the same answer to the next question.
 	Idem *tenancy.Idempotency `json:"idem,omitempty"`
+	// MayBeRepeated says that nothing tells the request from a repetition of an earlier one.
+	MayBeRepeated bool `json:"may_be_repeated,omitempty"`
 }
 
 // Resolve gives a call its outcome. If another organisation executes the run, the outcome is kept until it is there.
@@ -217,7 +217,7 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 			known.Output = r.Output
 		}
 		if !known.Matches(r) {
-			return run.Call{}, errResolved(known.Describe(), known.By)
+			return run.Call{}, state.ErrResolved(known.Describe(), known.By)
 		}
 		return c.Call, nil
 	}
@@ -225,6 +225,9 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 		if err := checkApprover(tx, st, a.By.Principal); err != nil {
 			return run.Call{}, err
 		}
+	}
+	if err := st.AdmitAnswer(tx, c, r.Output, a.MayBeRepeated); err != nil {
+		return run.Call{}, err
 	}
 	if err := placeholder.Add(tx, st, a.Values); err != nil {
 		return run.Call{}, err
@@ -253,47 +256,4 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 		details["edited"] = true
 	}
 	return c.Call, a.By.Audit(tx, "call.resolve", "run/"+a.RunID, details)
-}
-
-func errResolved(how, by string) *fault.Error {
-	return fault.New(fault.Conflict, "The tool call was already %s by %s.", how, cmp.Or(by, "somebody else")).With("by", by)
-}
-
-// errLate says why an outcome comes too late for a call whose run has ended. Only the journal still knows the call, and who has decided it.
-func errLate(r storage.Reader, st *state.State, callID string) error {
-	var late *fault.Error
-	err := event.Read(r, st.TenantID, st.RunID, 1, st.Sequence, func(_ uint64, raw []byte) bool {
-		v, err := event.ScanOwn(raw)
-		if err != nil { // one unreadable event must not hide the others
-			return true
-		}
-		o, by := run.Resolution{}, payload.Text("")
-		switch event.Type(v.Type) {
-		case event.ToolCallDecided:
-			var p payload.ToolCallDecided
-			if json.Unmarshal(v.Payload, &p) != nil || p.CallID != callID {
-				return true
-			}
-			o.Decision, by = p.Decision, p.By
-		case event.ToolCallAnswered, event.ToolCallCompleted:
-			var p payload.ToolCallCompleted // the other one has the same members, as far as they count here
-			if json.Unmarshal(v.Payload, &p) != nil || p.CallID != callID || p.By == "" {
-				return true
-			}
-			if by = p.By; p.Error != nil {
-				o.Error = new(run.CallError)
-			}
-		default:
-			return true
-		}
-		late = errResolved(o.Describe(), string(by)).With("reason", "final")
-		return false
-	})
-	if err != nil {
-		return fmt.Errorf("run: failed to read journal: %w", err)
-	}
-	if late == nil {
-		return state.ErrFinal(st)
-	}
-	return late
 }

@@ -2,7 +2,9 @@ package admin
 
 import (
 	"cmp"
+	"net"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -58,7 +60,7 @@ func (h Handler) ListAudit() error {
 	if f.Principal != "" { // without a principal, a cursor's filter has four parts
 		filter += "\n" + f.Principal
 	}
-	if f.Organization = h.Query.Get("peer"); f.Organization != "" {
+	if f.Organization = peerName(h.Query.Get("peer")); f.Organization != "" {
 		filter += "\npeer=" + f.Organization
 	}
 	if f.TrustDomains, err = h.trustDomainsOf(read, f.Organization); err != nil {
@@ -178,4 +180,16 @@ func auditPlace(cursor, chain, filter string) (uint64, error) {
 		return 0, fault.Invalid("cursor", "cursor is invalid for this list; omit it to start from the first page.")
 	}
 	return after, nil
+}
+
+// peerName returns the name under which records have a peer. That of an outside agent is its host,
+// which people also give with a port, or as a URL.
+func peerName(given string) string {
+	if u, err := url.Parse(given); err == nil && u.Host != "" {
+		return strings.ToLower(u.Hostname())
+	}
+	if host, _, err := net.SplitHostPort(given); err == nil && host != "" {
+		return strings.ToLower(host)
+	}
+	return given
 }

@@ -4060,7 +4060,7 @@ components:
           properties:
             ours: {type: string}
             theirs: {type: string}
-            ours_retired: {type: boolean, description: "Present and true while the other side, as far as is known, still accepts `ours` although that CA is retired."}
+        our_ca_retired: {type: boolean, description: "Present and true while the other side, as far as is known, still accepts the CA of `fingerprints.ours` although that is retired."}
         exports: {type: array, description: What the other side may do here., items: {$ref: "#/components/schemas/Grant"}}
         imports: {type: array, description: What this side may do there., items: {$ref: "#/components/schemas/Grant"}}
         budgets: {type: array, description: Only when one peering is read., items: {$ref: "#/components/schemas/GrantBudgetStatus"}}

@@ -128,6 +128,7 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"runs/{run}/values",        // what the placeholders stand for that its executor has got
 		t+"runs/{run}/names",         // of those who have resolved its calls, which are exported with the run
 		t+"runs/{run}/received/{sequence}",
+		t+"runs/{run}/answers/{hash}",    // the question that a call's answer was for
 		t+"runs/{run}/recipients/{tool}", // the host that the audit log names for an outside agent
 		t+"runs/{run}/replays/{ms}/{replay}",
 		t+"runs/{run}/ended-calls/{call}",

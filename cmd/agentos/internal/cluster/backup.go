@@ -264,6 +264,7 @@ func partnerRows(t *cli.Table, r *node.Restored) {
 		t.Row("CA fingerprint", r.CAFingerprint)
 		t.Row("if it doesn't match",
 			"send them trust/ca.crt and have them run: agentos peerings trust "+r.Organization+" --ca ca.crt")
+		t.Row("if that CA has leaked", "first run agentos cluster rekey, as after the leak")
 	}
 	if len(r.PairAgain) > 0 {
 		t.Row("delete and pair again", fault.Enumerate(r.PairAgain)+" (their release doesn't support reattaching)")

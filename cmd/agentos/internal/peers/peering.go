@@ -255,7 +255,7 @@ func peeringRows(t *cli.Table, p *client.Peering, offers []client.Offer) {
 		t.Row("problem", p.Detached)
 	}
 	t.Row("their fingerprint", p.Fingerprints.Theirs)
-	if p.Fingerprints.OursRetired {
+	if p.OurCARetired {
 		t.Row("our fingerprint", p.Fingerprints.Ours+" (retired, but the peer still accepts it; see agentos cluster status)")
 	} else {
 		t.Row("our fingerprint", p.Fingerprints.Ours)

@@ -9,9 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 )
 
 func callsCommand(a *cli.App) *cobra.Command {
@@ -102,7 +104,7 @@ func decideCommand(a *cli.App, decision, short string) *cobra.Command {
 }
 
 func answerCommand(a *cli.App) *cobra.Command {
-	var raw bool
+	var raw, confirmed bool
 	cmd := &cobra.Command{
 		Use: "answer RUN [CALL] ANSWER", Short: "Answer the question of a run",
 		Long: `Answer the question that a run asks with tool.ask. The answer is text or, with --json, any JSON. If the
@@ -130,7 +132,17 @@ question has a schema, the answer must match it.
 			if err != nil {
 				return err
 			}
-			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Output: output})
+
+			api := c.Client
+			if confirmed {
+				api = c.With(client.Call{IdempotencyKey: id.New(id.Idempotency)})
+			}
+
+			v, err := api.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Output: output})
+			if err != nil && fault.Of(err).Details["reason"] == run.RepeatedAnswer {
+				return cli.Fail(cli.ExitConflict, errors.New("the call has had this answer already, and now asks another question"),
+					"read it with agentos calls list --run "+runID+"; to give the same answer again, add --yes-really")
+			}
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.decision" {
 				return cli.Fail(cli.ExitUsage, errors.New("can't answer this tool call: it must be approved or denied"), "agentos calls approve "+runID+" "+callID)
 			}
@@ -141,6 +153,7 @@ question has a schema, the answer must match it.
 		}),
 	}
 	cmd.Flags().BoolVar(&raw, "json", false, "the answer is JSON")
+	cmd.Flags().BoolVar(&confirmed, "yes-really", false, "also give an answer that the call has had for an earlier question")
 	return cmd
 }
 
