@@ -23,7 +23,7 @@ var orders = []order{
 	}},
 	{"agent/run", []string{
 		".", "partner", "internal/trail", "internal/allowance", "internal/state", "internal/note", "internal/byprincipal",
-		"internal/partnerturn", "internal/repeat", "placeholder", "history", "query", "service",
+		"internal/partnerturn", "internal/repeat", "internal/resolution", "placeholder", "history", "query", "service",
 		"toolqueue", "chat", "resume", "replay", // the local path
 		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
 	}},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/resolution"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
@@ -164,7 +165,7 @@ func readVerdict(r storage.Reader, k state.Keys, a *Resolving) (pending bool, re
 		return false, nil
 	}
 	if st.Status.Final() { // its calls are forgotten
-		late := st.ErrLate(r, a.CallID)
+		late := resolution.ErrLate(r, st, a.CallID)
 		if by, _ := fault.Of(late).Details["by"].(string); by != "" && !strings.HasPrefix(by, a.By.Principal+"@") {
 			return false, late
 		}
@@ -176,7 +177,7 @@ func readVerdict(r storage.Reader, k state.Keys, a *Resolving) (pending bool, re
 	case c.IsOpen():
 		return false, c.Refused.Refusal()
 	case c.Journaled && !c.Resolved.Matches(&a.Resolve): // somebody at the executor was first
-		return false, state.ErrResolved(c.Resolved.Describe(), c.Resolved.By)
+		return false, resolution.ErrResolved(c.Resolved.Describe(), c.Resolved.By)
 	default:
 		return !c.Journaled, nil
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/resolution"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/query"
@@ -99,7 +100,7 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 			return err
 		}
 		if st.Status.Final() {
-			return st.ErrLate(v, callID)
+			return resolution.ErrLate(v, st, callID)
 		}
 		stored, err = k.ReadCall(v, callID)
 		return err
@@ -217,7 +218,7 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 			known.Output = r.Output
 		}
 		if !known.Matches(r) {
-			return run.Call{}, state.ErrResolved(known.Describe(), known.By)
+			return run.Call{}, resolution.ErrResolved(known.Describe(), known.By)
 		}
 		return c.Call, nil
 	}
@@ -226,7 +227,7 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 			return run.Call{}, err
 		}
 	}
-	if err := st.AdmitAnswer(tx, c, r.Output, a.MayBeRepeated); err != nil {
+	if err := resolution.AdmitAnswer(tx, st, c, r.Output, a.MayBeRepeated); err != nil {
 		return run.Call{}, err
 	}
 	if err := placeholder.Add(tx, st, a.Values); err != nil {

@@ -189,3 +189,6 @@ func OpenRuns(r storage.Reader, tenantID string, limit int) (open []string, err 
 
 // RunKey returns the key of a record that another package keeps for the run, and that is deleted with it.
 func (k Keys) RunKey(name string) string { return k.join("/runs/", "/"+name) }
+
+// AnswerKey returns the key of the question that an answer was for. hash identifies the call and the answer.
+func (k Keys) AnswerKey(hash string) string { return k.join("/runs/", "/answers/"+hash) }

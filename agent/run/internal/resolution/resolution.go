@@ -1,4 +1,6 @@
-package state
+// Package resolution refuses the outcomes that a call must not get: a repeated answer, a second outcome,
+// and one that comes after the end of the run.
+package resolution
 
 import (
 	"cmp"
@@ -8,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
@@ -16,7 +19,7 @@ import (
 // AdmitAnswer records an answer to an open call. A call that asks again keeps its id, so a repeated
 // request would also answer the next question. If mayBeRepeated, AdmitAnswer therefore refuses an answer
 // that the call has had for another question.
-func (st *State) AdmitAnswer(tx storage.Tx, c *CallRecord, answer json.RawMessage, mayBeRepeated bool) error {
+func AdmitAnswer(tx storage.Tx, st *state.State, c *state.CallRecord, answer json.RawMessage, mayBeRepeated bool) error {
 	if c.Needs != run.NeedsAnswer || answer == nil {
 		return nil
 	}
@@ -24,7 +27,7 @@ func (st *State) AdmitAnswer(tx storage.Tx, c *CallRecord, answer json.RawMessag
 		return err
 	}
 
-	key := st.join("/runs/", "/answers/"+run.Hash(c.ID, string(answer)))
+	key := st.AnswerKey(run.Hash(c.ID, string(answer)))
 	answered, err := tx.Get(key)
 	if err != nil {
 		return err
@@ -47,7 +50,7 @@ func ErrResolved(how, by string) *fault.Error {
 
 // ErrLate says why an outcome comes too late for a call whose run has ended. Only the journal still
 // knows the call, and who has decided it.
-func (st *State) ErrLate(r storage.Reader, callID string) error {
+func ErrLate(r storage.Reader, st *state.State, callID string) error {
 	var late *fault.Error
 	err := event.Read(r, st.TenantID, st.RunID, 1, st.Sequence, func(_ uint64, raw []byte) bool {
 		v, err := event.ScanOwn(raw)
@@ -67,7 +70,8 @@ func (st *State) ErrLate(r storage.Reader, callID string) error {
 			if json.Unmarshal(v.Payload, &p) != nil || p.CallID != callID || p.By == "" {
 				return true
 			}
-			if by = p.By; p.Error != nil {
+			by = p.By
+			if p.Error != nil {
 				o.Error = new(run.CallError)
 			}
 		default:
@@ -80,7 +84,7 @@ func (st *State) ErrLate(r storage.Reader, callID string) error {
 		return fmt.Errorf("run: failed to read journal: %w", err)
 	}
 	if late == nil {
-		return ErrFinal(st)
+		return state.ErrFinal(st)
 	}
 	return late
 }
