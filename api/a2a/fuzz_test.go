@@ -57,6 +57,7 @@ func FuzzProtocol(f *testing.F) {
 		}
 		answer := a2a.Protocol{}.Answer(t.Context(), &runs.A2ARequest{
 			RPCRequest: runs.RPCRequest{JSONRPC: "2.0", ID: json.RawMessage(strings.TrimSpace(id)), Method: method, Params: json.RawMessage(params)},
+			Answered:   func(context.Context, string) (bool, error) { return false, nil },
 			Changed:    func(context.Context, string) (time.Time, error) { return time.Time{}, nil },
 			Briefs: func(context.Context, query.Filter, int) ([]query.Brief, error) {
 				return []query.Brief{{ID: "run_a"}}, nil

@@ -104,7 +104,7 @@ var lifecycleBugs = []struct {
 		{"agent/run/internal/state/cause.go", `c.Needs == run.NeedsResult && c.WorkerID == "" || `, ""},
 	}},
 	{"time without an outside agent is the buyer's", "seller's failure costs no fee", "forwarding,offers,seller_failures", []edit{
-		{"agent/tool/a2a_task.go", "status.Unreachable = true", ""},
+		{"agent/tool/a2a_task.go", "return agent.TaskStatus{Unreachable: true}", "return agent.TaskStatus{}"},
 	}},
 	{"the input of a broken stream is billed", "received tokens", "forwarding,offers,seller_failures", []edit{
 		{"model/account.go", "r.Guessed.plus(Usage{InputTokens: used.InputTokens})", "r.Guessed"},
