@@ -161,8 +161,9 @@ func validateInElection(t *testing.T, d *harness.Deployment, org harness.Organiz
 		t.Fatalf("%s is ready without a quorum", second.StackID)
 	}
 
-	validation := starter.Launch(t, d.Dir, d.Env, d.Argv("validate", "--verbose"))
-	harness.Poll(time.Minute, 50*time.Millisecond, func() bool { return strings.Contains(validation.Output(), second.StackID+" /healthz") })
+	validation := starter.Launch(t, d.Dir, d.Env, d.Argv("validate"))
+	hasPassedFirst := func() bool { return strings.Count(validation.Output(), " FAILED: ") >= 5 }
+	harness.Poll(time.Minute, 50*time.Millisecond, hasPassedFirst)
 	signal(syscall.SIGCONT)
 
 	code = validation.Wait(t, harness.UpBound)

@@ -137,8 +137,8 @@ func (f *Fleet) validate(ctx context.Context, p *phase) error {
 	return f.withLog(failure, n, 12)
 }
 
-// awaitReadiness returns why a node isn't ready. Until the deadline, it waits for a node whose store
-// is unavailable, as during an election.
+// awaitReadiness returns why a node isn't ready. Until the deadline, it waits for a node that is
+// neither drained nor stopping.
 func awaitReadiness(ctx context.Context, api *client.Client, deadline time.Time) error {
 	return poll(ctx, 100*time.Millisecond, func() (bool, error) {
 		readiness, err := api.Ready(ctx)
@@ -153,7 +153,7 @@ func awaitReadiness(ctx context.Context, api *client.Client, deadline time.Time)
 			}
 		}
 
-		mayRecover := readiness.Dependencies["store"] != "ok" && time.Now().Before(deadline)
+		mayRecover := readiness.Status == "not_ready" && time.Now().Before(deadline)
 		return !mayRecover, fmt.Errorf("the node is not ready: %s", strings.Join(reasons, " "))
 	})
 }
