@@ -32,7 +32,11 @@ func TestOffers_OutsideAgent(t *testing.T) {
 			return calls.Str("calls.0.input.question") == question
 		})
 		path := "/v1/runs/" + runID + "/calls/" + calls.Str("calls.0.tool_call_id") + ":resolve"
-		m.buyer.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"output":"Oslo"}}`))
+		answer := harness.JSON(`{"resolve":{"output":"Oslo"}}`)
+		if question == "When?" { // without a key, this may be a repetition of the first answer
+			m.buyer.Want(t, 409, "POST", path, answer)
+		}
+		m.buyer.Want(t, 200, "POST", path, answer, "Idempotency-Key", strings.Fields(question)[0])
 	}
 	run := await(t, m.buyer.Client, runID, final)
 	if run.Str("run.output.text") != "Oslo Oslo" || fmt.Sprint(run.At("run.usage.cost_usd")) != "0.02" {

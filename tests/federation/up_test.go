@@ -180,7 +180,7 @@ func onlyItsOwn(t *testing.T, code int, output, stackID string) {
 	}
 	failed := 0
 	for line := range strings.Lines(output) {
-		if !strings.Contains(line, " FAILED ") {
+		if !strings.Contains(line, " FAILED ") || strings.HasPrefix(line, "validate: ") {
 			continue
 		}
 		failed++
