@@ -146,7 +146,10 @@ func stateHash(o replica.Options) (string, error) {
 // restoringKey returns the seal key that the settings name, which reading a backup needs.
 func (n *Node) restoringKey() (*trust.SealKey, error) {
 	if n.o.SealKeyFile == "" && n.o.SealKeyCommand == "" {
-		return nil, &FieldError{"seal-key-file", "is required to decrypt the backup", "the seal key is not part of the backup; in demo mode, it is trust/seal.key in a node's data directory"}
+		return nil, &FieldError{
+			"seal-key-file", "is required to decrypt the backup",
+			"the seal key is not part of the backup; in demo mode, it is trust/seal.key in a node's data directory",
+		}
 	}
 	return n.sealKey()
 }

@@ -58,7 +58,8 @@ func describe(r *Record) *Description {
 	}
 
 	d := &Description{
-		Name: r.Name, Kind: r.Kind, URL: address, Region: r.Region, Source: "connected", Key: "none", KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS,
+		Name: r.Name, Kind: r.Kind, URL: address, Region: r.Region, Source: "connected", Key: "none",
+		KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS,
 		Settings: r.Models, Models: []model.Info{}, CreatedAt: &r.CreatedAt, UpdatedAt: &r.UpdatedAt,
 		KeyCommand: r.KeyCommand, HeaderNames: r.HeaderNames, CAPEM: r.CAPEM, Tenants: r.Tenants, Exclusive: r.Exclusive,
 	}

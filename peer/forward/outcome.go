@@ -35,7 +35,9 @@ func (c *Commands) evalResolve(tx storage.Tx, a resolveArgs) (run.Call, error) {
 
 // Resolve gives a call of a run its outcome, at the request of the peer that forwarded the run. by must own the run (Owns).
 // The actor has the request's correlation id and idempotency key.
-func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, actor tenancy.Actor) (*run.Call, uint64, error) {
+func (e *Executor) Resolve(
+	ctx context.Context, by *Caller, runID, callID string, r run.Resolve, actor tenancy.Actor,
+) (*run.Call, uint64, error) {
 	actor.Auth = by.Auth
 	call, index, err := e.resolve(ctx, by, runID, callID, r, actor)
 	if err != nil && fault.Of(err).Details["reason"] == service.SeparateApprover {
@@ -46,7 +48,9 @@ func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string
 	return call, index, err
 }
 
-func (e *Executor) resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, actor tenancy.Actor) (*run.Call, uint64, error) {
+func (e *Executor) resolve(
+	ctx context.Context, by *Caller, runID, callID string, r run.Resolve, actor tenancy.Actor,
+) (*run.Call, uint64, error) {
 	lifted, err := e.o.Inbound.FindLifted(ctx, by.Auth.TenantID, runID, callID)
 	if err != nil {
 		return nil, 0, err

@@ -59,7 +59,8 @@ func auditListCommand(a *cli.App) *cobra.Command {
 	p.AddFlags(cmd)
 	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as run.create")
 	cmd.Flags().StringVar(&f.PrincipalID, "principal", "", "only what this principal has done")
-	cmd.Flags().StringVar(&f.Peer, "peer", "", "only the runs that were offered to this organisation or to an A2A agent at this host, and what the organisation has done here")
+	cmd.Flags().StringVar(&f.Peer, "peer", "",
+		"only the runs that were offered to this organisation or to an A2A agent at this host, and what the organisation has done here")
 	cmd.Flags().StringVar(&from, "from", "", "only from this date or time on, such as 2026-12-01 (UTC unless it has an offset)")
 	cmd.Flags().StringVar(&to, "to", "", "only before this date or time")
 	cli.AliasFlag(cmd.Flags(), "from", "since")
