@@ -15,7 +15,7 @@ func (n *Node) dependencies(context.Context) map[string]error {
 		deps["store"] = fault.New(fault.Unavailable, "The cluster has no leader at the moment, or this node can't reach it.").
 			With("service", "quorum")
 	}
-	returning := !leaderless && !n.w.store.CaughtUp()
+	returning := deps["store"] == nil && !n.w.store.CaughtUp() // one that stays behind isn't about to catch up
 	if returning || !n.cluster.caughtUp.Load() {
 		deps["store"] = fault.New(fault.Unavailable, "This node has not caught up with its cluster yet.").With("service", "quorum")
 	}

@@ -217,12 +217,13 @@ const (
 	holdOverdue = "not_countersigned"
 )
 
-// hold returns why the ledger lets no priced runs pass, or "".
+// hold returns why the ledger lets no priced runs pass, or "". This cluster countersigns a local ledger
+// itself, so that is overdue only after the cluster's own downtime, for which no buyer is refused.
 func (l *Ledger) hold() string {
 	switch {
 	case l.State == Stopped:
 		return holdStopped
-	case l.State == Open && l.Overdue && l.Role == Executor:
+	case l.State == Open && l.Overdue && l.Role == Executor && !l.IsLocal():
 		return holdOverdue
 	}
 	return ""
