@@ -338,7 +338,7 @@ func costOf(t *testing.T, work func() error) (time.Duration, uint64) {
 
 // cipherCost returns the CPU time in which package age alone encrypts so many mebibytes.
 func cipherCost(t *testing.T, mebibytes int) time.Duration {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
