@@ -22,8 +22,9 @@ import (
 	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
-// marker matches what no viewer may read. Its end says where the text was put.
-var marker = regexp.MustCompile(`zq9[a-z]+`)
+// marker matches what no viewer may read. Its end says where the text was put. A shorter end would
+// occur by chance in the Base64 of certificates and signatures.
+var marker = regexp.MustCompile(`zq9[a-z]{4,}`)
 
 // TestViewer_SeesNoContent puts markers into a buyer's and a seller's content and secrets, and searches
 // for them in every response and console page that a viewer gets.
