@@ -354,9 +354,8 @@ func cipherCost(t *testing.T, mebibytes int) time.Duration {
 	return cpu
 }
 
-// Encryption adds at most 2 s of CPU time to writing 1 GiB and reading it back, and to restoring it. On a
-// machine where the cipher alone takes about that long, it adds at most 1.3 times the cipher's time. Its
-// memory doesn't grow with the size.
+// Encryption adds at most 2 s of CPU time to writing 1 GiB and reading it back, and to restoring it. Its
+// memory doesn't grow with the size. The log has the cipher's own time, which tells a slow machine from slow code.
 func TestEncrypt_Cost(t *testing.T) {
 	form.RequireLong(t)
 	form.RequireReliablePools(t) // the race detector also slows the copying down
@@ -406,8 +405,7 @@ func TestEncrypt_Cost(t *testing.T) {
 	t.Logf("writing and reading back: %v more; restoring: %v more; the cipher alone: %v; %d KiB allocated",
 		writing, restoring, cipher, allocated>>10)
 
-	limit := max(2*time.Second, cipher*13/10)
-	if max(writing, restoring) > limit || allocated > 4<<20 {
-		t.Errorf("got %v, %v and %d bytes, want at most %v each and 4 MiB", writing, restoring, allocated, limit)
+	if max(writing, restoring) > 2*time.Second || allocated > 4<<20 {
+		t.Errorf("got %v, %v and %d bytes, want at most 2 s each and 4 MiB", writing, restoring, allocated)
 	}
 }
