@@ -45,19 +45,31 @@ type Reconciler struct {
 	log  *zap.Logger
 	task *leader.Task
 
-	unhealthy map[string]time.Time // server id → since when it hasn't kept up; used by task only
+	// Only task uses these.
+	unhealthy map[string]time.Time // server id → since when it hasn't kept up
+	lastView  time.Time            // when unhealthy was last brought up to date
 }
 
 // NewReconciler returns a Reconciler for the members of m, and registers it to run while this node
 // leads. The store must not have been started.
 func NewReconciler(m *Membership, o ReconcilerOptions) *Reconciler {
-	r := &Reconciler{o: o, m: m, log: m.log}
+	r := &Reconciler{o: o, m: m, log: m.log, unhealthy: make(map[string]time.Time)}
 	r.task = leader.Start(leader.Options{
 		Store: m.o.Store, Name: "members", Pass: r.pass, MaxBackoff: checkInterval, Logger: m.log,
-		Begin: func() { r.unhealthy = make(map[string]time.Time) },
+		Begin: r.resumeTimes,
 	})
 	m.o.Members.Subscribe(r.Wake)
 	return r
+}
+
+// resumeTimes continues each server's time as unhealthy where this node's last term left it. With a
+// dead voter, any delay of another one ends a term, so the terms may all be shorter than Dead.
+func (r *Reconciler) resumeTimes() {
+	now := r.o.Now()
+	for server, began := range r.unhealthy {
+		r.unhealthy[server] = now.Add(-r.lastView.Sub(began))
+	}
+	r.lastView = now
 }
 
 // Wake makes the reconciler check the members now, because something has changed.
@@ -143,6 +155,7 @@ func (r *Reconciler) view(ctx context.Context) *view {
 	v.servers = r.m.o.Log.Configuration() // after the probes, which may take seconds
 	v.excluded = r.m.o.Status().Setup.Excluded()
 	followers, now := r.m.o.Log.Followers(), r.o.Now()
+	r.lastView = now
 
 	stableAfter := r.o.Stable
 	if len(votersOf(v.servers)) < 3 { // until then the cluster survives no failure, so waiting is the greater risk
