@@ -132,7 +132,7 @@ func TestCluster_Gossip(t *testing.T) {
 // TestCluster_Delay: a write needs to wait for the faster of two followers only; if both are slow, it takes longer.
 func TestCluster_Delay(t *testing.T) {
 	t.Parallel()
-	// A round trip has to stay within the leader's lease of 150 ms, also on a busy machine.
+	// A round trip has to stay within the leader's lease of 300 ms, also on a busy machine.
 	slow := form.Pick(20*time.Millisecond, 60*time.Millisecond)
 	c := nodetest.New(t, 3)
 	leader, others := split(c)

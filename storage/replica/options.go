@@ -218,7 +218,7 @@ func (o Options) timeouts() timeouts {
 	}
 	if o.Fast {
 		const third = 300 * time.Millisecond
-		return timeouts{third, third, third / 2, third, third}
+		return timeouts{third, third, third, third, third}
 	}
 	return timeouts{time.Second, time.Second, 500 * time.Millisecond, time.Second, 500 * time.Millisecond}
 }

@@ -19,7 +19,7 @@ func statusOutput(t *testing.T, group string, flags ...string) string {
 }
 
 // statusWithLeader repeats a status command while it finds no leader, and then requires its success.
-// With the fast timing, a leader steps down after 150 ms without a quorum, so a busy machine can cause
+// With the fast timing, a leader steps down after 300 ms without a quorum, so a busy machine can cause
 // an election at any time. Writes wait for its end, but the status doesn't.
 func statusWithLeader(t *testing.T, run func() harness.Outcome) string {
 	t.Helper()
