@@ -41,12 +41,17 @@ func TestRoute_HeldRunsEnd(t *testing.T) {
 		}
 		return err
 	})
-	unlimited := m.order(t, "agt_sold", input("hello"))
 
-	route := result(m.buyer.GetRoute(ctx, "rte_globex_agt_sold"))(t)
-	route.MaxHoldMS = 1000
-	result(m.buyer.PutRoute(ctx, route.ID, *route))(t)
+	setMaxHold := func(ms int64) {
+		route := result(m.buyer.GetRoute(ctx, "rte_globex_agt_sold"))(t)
+		route.MaxHoldMS = ms
+		result(m.buyer.PutRoute(ctx, route.ID, *route))(t)
+	}
+	setMaxHold(1000)
 	wantFailure(m.order(t, "agt_sold", input("hello")), "max_hold_exceeded")
+
+	setMaxHold(0) // a held run follows its route, so the limit must be gone before the next run
+	unlimited := m.order(t, "agt_sold", input("hello"))
 
 	reinstalled := network.NewOrg("globex", 1).Node(0)
 	if err := acme.Client().RevokePeering(ctx, m.peeringID); err != nil {

@@ -247,21 +247,42 @@ func TestBenchMember(t *testing.T) {
 	for _, bare := range []bool{false, true} {
 		t.Run(fmt.Sprintf("bare=%v", bare), func(t *testing.T) {
 			t.TempDir() // ensures that directories are removed after the members have stopped
-			first := newBenchProcess(t)
+			var members []*benchProcess
 			for i := range 3 {
-				y, id := first, fmt.Sprint("n", i)
-				if i > 0 {
-					y = newBenchProcess(t)
-				}
+				y, id := newBenchProcess(t), fmt.Sprint("n", i)
 				a := y.do(benchRequest{Open: &benchOpen{Bare: bare, Dir: t.TempDir(), ID: id, Bootstrap: i == 0, Cert: cert, Key: key}})
+				if a.Error != "" {
+					t.Fatal(a.Error)
+				}
+				members = append(members, y)
 				if i > 0 {
-					first.do(benchRequest{Add: &benchAdd{id, a.Address}})
+					doAtLeader(t, members, benchRequest{Add: &benchAdd{id, a.Address}})
 				}
 			}
-			if a := first.do(benchRequest{Load: &benchLoad{Callers: 4, Seconds: 0.05}}); a.Count < 4 || a.P50 <= 0 {
+
+			a := doAtLeader(t, members, benchRequest{Load: &benchLoad{Callers: 4, Seconds: 0.05}})
+			if a.Count < 4 || a.P50 <= 0 {
 				t.Errorf("no commands: %+v", a)
 			}
 		})
+	}
+}
+
+// doAtLeader gives the command to each member in turn until one carries it out. These members don't
+// forward commands, and a delay can move the leadership at any time.
+func doAtLeader(t *testing.T, members []*benchProcess, o benchRequest) benchResponse {
+	t.Helper()
+	deadline := time.Now().Add(time.Minute)
+
+	for i := 0; ; i++ {
+		a := members[i%len(members)].do(o)
+		if a.Error == "" {
+			return a
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("no member has carried out the command: %s", a.Error)
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
@@ -294,7 +315,7 @@ func (y *benchProcess) do(o benchRequest) (a benchResponse) {
 	if !y.out.Scan() {
 		y.t.Fatal("no answer")
 	}
-	if err := json.Unmarshal(y.out.Bytes(), &a); err != nil || a.Error != "" {
+	if err := json.Unmarshal(y.out.Bytes(), &a); err != nil {
 		y.t.Fatalf("%s: %v", y.out.Bytes(), err)
 	}
 	return a
