@@ -87,7 +87,7 @@ func routesAroundSeller(t *testing.T, buyersBinary, sellersBinary string) {
 			avoided := harness.Poll(bound, 100*time.Millisecond, func() bool {
 				first := await(t, m.buyer.Client, m.buyer.Ask(t, pricedAgent, "hello"), final)
 				if first.Str("run.placement.organization") == "acme" {
-					return first.Str("run.status") == "completed"
+					return sent > 0 && first.Str("run.status") == "completed" // before that, the seller was only slow
 				}
 				sent++
 
@@ -101,7 +101,7 @@ func routesAroundSeller(t *testing.T, buyersBinary, sellersBinary string) {
 				return false
 			})
 
-			if !avoided || sent == 0 {
+			if !avoided {
 				t.Errorf("got %d runs at the seller, and that it is then avoided: %t", sent, avoided)
 			}
 			if owed := m.balanced(t); owed != 0 {
