@@ -67,6 +67,7 @@ func (n *Node) openMemory() {
 		Tenants:       activeTenants(w.directory),
 		DefaultScreen: n.screenOldValues,
 		OnDemand:      tool.IsRunMemory,
+		Turns:         w.turns,
 		IndexDir:      n.dir.SearchIndex(),
 		CheckDisk:     n.checkIndexRoom,
 		Logger:        n.log.Named("memory"),

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/known"
@@ -48,7 +49,8 @@ func (n *Node) openModels(context.Context) error {
 	}
 	n.down.close("model backends", w.backends.Close)
 	n.down.close("reviews of model backends", w.backends.StartReviews().Close)
-	tariff, err := meter.New(meter.Options{Kind: w.backends.Kind, Known: known.Price})
+	w.turns = turns.New(turns.Options{})
+	tariff, err := meter.New(meter.Options{Kind: w.backends.Kind, Known: known.Price, Turns: w.turns})
 	if err != nil {
 		return fmt.Errorf("prices: %w", err)
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/meter"
@@ -94,6 +95,7 @@ type services struct {
 	rulesets       *policy.Rulesets
 	policy         *policy.Engine
 	meter          *meter.Meter
+	turns          *turns.Queue // of long computations
 	prices         *meter.Prices
 	routes         *placement.Routes
 	placer         *placement.Placer

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/memory/internal/index"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -72,6 +73,8 @@ type Options struct {
 	// OnDemand reports whether the values of a namespace go to a connected model only when a search by
 	// meaning reads that namespace. It may be nil.
 	OnDemand func(namespace string) bool
+	// Turns limits the searches of large namespaces; nil means a queue of the Store's own.
+	Turns *turns.Queue
 	// IndexDir is the directory of the search indexes. If it is empty, they are kept in memory.
 	IndexDir string
 	// CheckDisk returns an error while the disk is too full for indexing. It may be nil.
@@ -87,6 +90,7 @@ type Store struct {
 	embedder Embedder
 	log      *zap.Logger
 	indexes  *index.Set
+	turns    *turns.Queue
 
 	connected Connected
 	tenants   func(context.Context, func(string) error) error
@@ -109,9 +113,12 @@ func newStore(o Options, limits index.Limits) *Store {
 	if o.CheckDisk == nil {
 		o.CheckDisk = func() error { return nil }
 	}
+	if o.Turns == nil {
+		o.Turns = turns.New(turns.Options{})
+	}
 
 	s := &Store{
-		store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger,
+		store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger, turns: o.Turns,
 		connected: o.Connected, tenants: o.Tenants, onDemand: o.OnDemand, defaultScreen: o.DefaultScreen,
 	}
 	s.indexes = index.Open(index.Options{

@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
 	"github.com/nexixai/agentos/agent/memory/internal/index"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -33,7 +35,12 @@ const (
 	clearLead    = 2       // how many times the next one's score makes a keyword match count twice
 	// spareSketches is how many more vectors of the built-in model Hybrid reads than it needs.
 	spareSketches = 10
+	// manyDocuments is the size of a namespace from which its searches take turns.
+	manyDocuments = 500
 )
+
+// errNeedsTurn ends the first attempt to search a large namespace.
+var errNeedsTurn = errors.New("memory: the search must wait for its turn")
 
 // Query is a search request.
 type Query struct {
@@ -100,6 +107,13 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 	if err := q.validate(); err != nil {
 		return nil, 0, err
 	}
+
+	turn := turns.FromContext(ctx)
+	if turn == nil {
+		ctx, turn = s.turns.Begin(ctx, by.TenantID)
+		defer turn.End()
+	}
+
 	f := finder{ctx: ctx, tenantID: by.TenantID, namespace: namespace, q: &q}
 	for name, value := range q.Filters {
 		f.filters = append(f.filters, tag(name, value))
@@ -111,7 +125,12 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 		f.used = f.builtin.model
 	}
 
-	err = s.indexes.Read(ctx, f.request(r), func(v storage.Snapshot, indexes [][]*fulltext.Segment) error {
+	hasTurn := false
+	search := func(v storage.Snapshot, indexes [][]*fulltext.Segment) error {
+		if !hasTurn && fulltext.CountLive(indexes[0]) >= manyDocuments {
+			return errNeedsTurn
+		}
+
 		f.r = v
 		f.values = fulltext.Search{Segments: indexes[0], Tags: tagTerms(f.filters)}
 		if f.connected.vector != nil {
@@ -127,7 +146,15 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 		found = &Found{Model: f.used, Note: f.note(len(hits) > 0)}
 		found.Results, err = f.fetch(hits)
 		return err
-	})
+	}
+
+	request := f.request(r)
+	err = s.indexes.Read(ctx, request, search)
+	if errors.Is(err, errNeedsTurn) { // the search waits without a snapshot, whose files may be merged meanwhile
+		turn.Take()
+		hasTurn = true
+		err = s.indexes.Read(ctx, request, search)
+	}
 	if err != nil {
 		return nil, index, err
 	}

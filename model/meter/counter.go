@@ -4,6 +4,7 @@ import (
 	"github.com/tiktoken-go/tokenizer/codec"
 
 	"github.com/nexixai/agentos/internal/memo"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -22,7 +23,7 @@ type counter struct {
 	// standIn returns the vocabulary that approximates an unknown one. If it is nil, texts are estimated by their bytes.
 	standIn func() *codec.Codec
 	history *memo.Memo // has the counts of a run's earlier requests; only requests, which ignore cut, set it
-	turns   *turns
+	turns   *turns.Queue
 
 	total int64
 	cut   bool // some text was estimated, left out, or cut within a word
@@ -139,7 +140,7 @@ func (c *counter) countPiece(piece string) int64 {
 // tokenize counts one piece. All but the first pieces of a count are tokenized in turn with other tenants.
 func (c *counter) tokenize(vocabulary *codec.Codec, piece string) int64 {
 	if c.turnEnds == 0 && c.tokenized+len(piece) > freeBytes {
-		if !c.turns.acquire(c.TenantID, c.Done) {
+		if !c.turns.Acquire(c.TenantID, c.Done) {
 			c.cut = true
 			return Estimate(piece)
 		}
@@ -162,6 +163,6 @@ func (c *counter) tokenize(vocabulary *codec.Codec, piece string) int64 {
 func (c *counter) endTurn() {
 	if c.turnEnds > 0 {
 		c.turnEnds = 0
-		c.turns.release()
+		c.turns.Release()
 	}
 }

@@ -2,13 +2,13 @@ package meter
 
 import (
 	"errors"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/tiktoken-go/tokenizer/codec"
 
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -33,6 +33,8 @@ type Options struct {
 	Kind func(backend string) string
 	// Known returns the public price of a model of a kind of backend, for models that the price list doesn't name; nil knows none.
 	Known func(kind, model string) (Price, bool)
+	// Turns limits the counting of long texts; nil means a queue of the Meter's own.
+	Turns *turns.Queue
 }
 
 // Meter implements model.Meter. It is safe for concurrent use.
@@ -43,7 +45,7 @@ type Meter struct {
 
 // shared is what a Meter has in common with those that For returns.
 type shared struct {
-	turns *turns
+	turns *turns.Queue
 	kind  func(backend string) string
 	known func(kind, model string) (Price, bool)
 	table atomic.Pointer[Table]
@@ -71,8 +73,11 @@ func New(o Options) (*Meter, error) {
 	if o.Known == nil {
 		o.Known = func(string, string) (Price, bool) { return Price{}, false }
 	}
+	if o.Turns == nil {
+		o.Turns = turns.New(turns.Options{})
+	}
 	m := &Meter{shared: &shared{
-		turns: newTurns(max(runtime.GOMAXPROCS(0)/2, 1)), // the other processors are for everything else
+		turns: o.Turns,
 		kind:  o.Kind, known: o.Known, o200k: sync.OnceValue(codec.NewO200kBase), cl100k: sync.OnceValue(codec.NewCl100kBase),
 	}}
 	if err := m.Replace(o.Table); err != nil {

@@ -6,32 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/model"
 )
-
-// A tenant with many long prompts must delay another's by one piece only.
-func TestTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		slots := newTurns(1)
-		slots.acquire("first", nil)
-
-		var got []string
-		for _, tenantID := range []string{"a", "a", "a", "b", "c", "b"} {
-			go func() {
-				slots.acquire(tenantID, nil)
-				got = append(got, tenantID)
-				slots.release()
-			}()
-			synctest.Wait()
-		}
-		slots.release()
-		synctest.Wait()
-
-		if want := []string{"a", "b", "c", "a", "b", "a"}; !slices.Equal(got, want) {
-			t.Errorf("got the order %v, want %v", got, want)
-		}
-	})
-}
 
 // The count of a request that has ended must neither keep waiting nor take the turn of another.
 func TestTurns_EndWithTheRequest(t *testing.T) {
@@ -43,8 +20,8 @@ func TestTurns_EndWithTheRequest(t *testing.T) {
 	m.CountTexts("openai", "gpt-4.1", []string{"Load the vocabulary."})
 
 	synctest.Test(t, func(t *testing.T) {
-		m.turns = newTurns(1)
-		m.turns.acquire("first", nil)
+		m.turns = turns.New(turns.Options{Slots: 1})
+		m.turns.Acquire("first", nil)
 
 		done := make(chan struct{})
 		results := make(chan bool, 4)
@@ -58,15 +35,13 @@ func TestTurns_EndWithTheRequest(t *testing.T) {
 
 		close(done)
 		got := []bool{<-results, <-results}
-		m.turns.release()
+		m.turns.Release()
 		got = append(got, <-results, <-results)
 
 		if want := []bool{false, false, true, true}; !slices.Equal(got, want) {
 			t.Errorf("got the exactness %v, want %v", got, want)
 		}
-		if m.turns.free != 1 || len(m.turns.order) != 0 || len(m.turns.waiting) != 0 {
-			t.Errorf("got %d free slots and the line %v, want 1 and none", m.turns.free, m.turns.order)
-		}
+		m.turns.Acquire("last", nil) // a lost slot would be a deadlock
 	})
 }
 

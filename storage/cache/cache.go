@@ -151,7 +151,9 @@ func (c *Cache[T]) Refresh(ctx context.Context, r storage.Read) error {
 			}
 			value, err := c.o.Read(s)
 			if err != nil {
-				c.logDamage(err)
+				if ctx.Err() == nil { // a long read ends with its caller
+					c.logDamage(err)
+				}
 				return err
 			}
 			done = c.publish(value, s.Index(), era)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -27,7 +28,10 @@ func (s *Store) View(ctx context.Context, r storage.Read, read func(storage.Snap
 		return storage.Closed()
 	}
 	defer st.release()
-	view := &snapshot{state: st}
+	view := &snapshot{state: st, turn: turns.FromContext(ctx)}
+	if view.turn != nil {
+		view.abandoned = ctx.Err
+	}
 	defer view.close()
 	if err := read(view); err != nil {
 		return err
@@ -89,6 +93,10 @@ type snapshot struct {
 	shared *sharedSnapshot // nil before the first read
 	reader reader
 	err    error
+	// turn counts what is read, and may be nil. abandoned is the Err of the view's context. Readers whose
+	// callers have left must stop, or they would all read at once.
+	turn      *turns.Turn
+	abandoned func() error
 }
 
 var _ storage.Snapshot = (*snapshot)(nil)
@@ -104,11 +112,28 @@ func (s *snapshot) open() *reader {
 func (s *snapshot) close() { s.shared.release() }
 
 // Get implements storage.Reader.
-func (s *snapshot) Get(key string) ([]byte, error) { return s.open().Get(key) }
+func (s *snapshot) Get(key string) ([]byte, error) {
+	value, err := s.open().Get(key)
+	if !s.turn.Read(len(value)) && s.abandoned() != nil {
+		return nil, s.abandoned()
+	}
+	return value, err
+}
 
 // Scan implements storage.Reader.
 func (s *snapshot) Scan(r storage.Range, visit func(string, []byte) bool) error {
-	return s.open().Scan(r, visit)
+	if s.turn == nil {
+		return s.open().Scan(r, visit)
+	}
+
+	var stopped error
+	err := s.open().Scan(r, func(key string, value []byte) bool {
+		if !s.turn.Read(len(key) + len(value)) {
+			stopped = s.abandoned()
+		}
+		return stopped == nil && visit(key, value)
+	})
+	return cmp.Or(err, stopped)
 }
 
 // Index implements storage.Snapshot.

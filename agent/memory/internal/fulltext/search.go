@@ -5,6 +5,8 @@ import (
 	"context"
 	"math"
 	"slices"
+
+	"github.com/nexixai/agentos/internal/turns"
 )
 
 const (
@@ -63,9 +65,20 @@ func Terms(query string, tags ...Term) map[Term]bool {
 	return terms
 }
 
+// CountLive returns the number of documents in segments.
+func CountLive(segments []*Segment) (documents int) {
+	for _, segment := range segments {
+		documents += int(segment.Live)
+	}
+
+	return documents
+}
+
 // each reads the segments one after the other, so that a search has at most one file open.
 func (s Search) each(ctx context.Context, visit func(segment int, r *reader) error) error {
+	turn := turns.FromContext(ctx)
 	for i, segment := range s.Segments {
+		turn.Continue()
 		err := segment.read(func(r *reader) error { return visit(i, r) })
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
@@ -93,12 +106,15 @@ func (s Search) ByWords(ctx context.Context, query string, limit int) ([]Hit, er
 
 	list := newShortlist(limit)
 	var scores []float64
+	turn := turns.FromContext(ctx)
 
 	err = s.each(ctx, func(segment int, r *reader) (err error) {
 		lengths := r.lengths
 		scores = append(scores[:0], make([]float64, len(lengths))...)
 
 		for i, t := range terms {
+			turn.Continue()
+
 			var postings []byte
 			if segment < len(kept) {
 				postings = kept[segment][i]
@@ -134,10 +150,13 @@ func (s Search) ByWords(ctx context.Context, query string, limit int) ([]Hit, er
 // countHolders counts the documents of each term. It returns the terms' postings in the first segments.
 func (s Search) countHolders(ctx context.Context, terms []queryTerm) (kept [][][]byte, err error) {
 	size := 0
+	turn := turns.FromContext(ctx)
 
 	err = s.each(ctx, func(_ int, r *reader) (err error) {
 		postings := make([][]byte, len(terms))
 		for i := range terms {
+			turn.Continue()
+
 			t := &terms[i]
 			if postings[i], err = r.postings(t.term); err != nil {
 				return err
