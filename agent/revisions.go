@@ -195,7 +195,7 @@ func (c *Catalog) ListRevisions(ctx context.Context, r storage.Read, tenantID, a
 			return err
 		}
 		var damaged error
-		list, next, err = tenancy.Page(s, revisionKey(tenantID, agentID, 0), after, limit, func(_ string, raw []byte) (a Agent, ok bool) {
+		list, next, err = tenancy.SizedPage(s, revisionKey(tenantID, agentID, 0), after, limit, func(_ string, raw []byte) (a Agent, ok bool) {
 			if err := json.Unmarshal(raw, &a); err != nil {
 				damaged = fmt.Errorf("agent: failed to decode revision: %w", err)
 			}

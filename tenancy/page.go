@@ -1,8 +1,10 @@
 package tenancy
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/base64"
+	"math"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -14,6 +16,9 @@ const (
 	defaultPage = 50
 	maxPage     = 500
 )
+
+// PageBytes is the size of the stored content at which a page of a list ends early.
+const PageBytes = 4 << 20
 
 // PageLimit validates a list's limit: 0 means the default, and a value out of range is fault.InvalidRequest.
 func PageLimit(limit int) (int, error) {
@@ -62,6 +67,19 @@ func cursorOf(tenantID, list, filter string) [sha256.Size]byte {
 // Page reads at most limit records below prefix, in the order of their names and beginning after the name after. next is the name of
 // the last one, or "" if no others follow. A record for which decode returns false is left out.
 func Page[T any](r storage.Reader, prefix, after string, limit int, decode func(name string, raw []byte) (T, bool)) (page []T, next string, err error) {
+	return pageUpTo(r, prefix, after, limit, math.MaxInt, decode)
+}
+
+// SizedPage is Page for records that may be large. The page ends early once it has PageBytes.
+func SizedPage[T any](
+	r storage.Reader, prefix, after string, limit int, decode func(name string, raw []byte) (T, bool),
+) (page []T, next string, err error) {
+	return pageUpTo(r, prefix, after, limit, PageBytes, decode)
+}
+
+func pageUpTo[T any](
+	r storage.Reader, prefix, after string, limit, room int, decode func(name string, raw []byte) (T, bool),
+) (page []T, next string, err error) {
 	span := storage.Prefix(prefix)
 	if after != "" {
 		span.From += after + "\x00"
@@ -73,12 +91,29 @@ func Page[T any](r storage.Reader, prefix, after string, limit int, decode func(
 		if !ok {
 			return true
 		}
-		if len(page) == limit {
+		if len(page) == limit || room <= 0 {
 			next = last
 			return false
 		}
+		room -= len(raw)
 		page, last = append(page, v), strings.Clone(name)
 		return true
 	})
 	return page, next, err
+}
+
+// First returns the first limit entries of a tenant's list, whose pages may end early. more says that
+// other entries follow.
+func First[T any](
+	ctx context.Context, r storage.Read, tenantID string, limit int,
+	list func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]T, string, uint64, error),
+) (first []T, more bool, err error) {
+	for cursor := ""; ; {
+		page, next, _, err := list(ctx, r, tenantID, cursor, limit-len(first))
+		first = append(first, page...)
+		if err != nil || next == "" || len(first) >= limit {
+			return first, next != "", err
+		}
+		cursor = next
+	}
 }

@@ -253,7 +253,7 @@ func (r *Records[T]) List(ctx context.Context, read storage.Read, tenantID, curs
 	}
 	err = r.Store.View(ctx, read, func(s storage.Snapshot) (err error) {
 		index = s.Index()
-		list, next, err = Page(s, t.Key(tenantID, ""), after, limit, func(recordID string, raw []byte) (T, bool) {
+		list, next, err = SizedPage(s, t.Key(tenantID, ""), after, limit, func(recordID string, raw []byte) (T, bool) {
 			return r.Readable(t.Key(tenantID, recordID), raw)
 		})
 		return err
@@ -265,7 +265,9 @@ func (r *Records[T]) List(ctx context.Context, read storage.Read, tenantID, curs
 		list = []T{}
 	}
 	for _, v := range builtins {
-		if name := t.ID(&v); name > after {
+		name := t.ID(&v)
+		onLaterPage := next != "" && name > next
+		if name > after && !onLaterPage {
 			list = slices.Insert(list, sort.Search(len(list), func(i int) bool { return t.ID(&list[i]) > name }), v)
 		}
 	}

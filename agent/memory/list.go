@@ -33,7 +33,7 @@ func (s *Store) List(
 		index = v.Index()
 		size := 0
 		return v.Scan(keys, func(key string, raw []byte) bool {
-			if size += len(raw); len(list) == limit || size > maxAnswer {
+			if size += len(raw); len(list) == limit || size > tenancy.PageBytes {
 				next = tenancy.Cursor(tenantID, "memory", namespace, list[len(list)-1].Key)
 				return false
 			}

@@ -48,9 +48,10 @@ func List(r storage.Reader, tenantID string, f Filter, limit int) (records []Rec
 		return nil, 0, fault.Invalid("from", "The start time (\"from\") must not be later than the end time (\"to\").")
 	}
 	looked, last := 0, uint64(0)
+	size := 0
 	var failed error
 	err = r.Scan(f.span(tenantID), func(key string, raw []byte) bool {
-		if len(records) == limit || looked == maxLook {
+		if len(records) == limit || looked == maxLook || size >= tenancy.PageBytes {
 			next = last
 			return false
 		}
@@ -64,6 +65,7 @@ func List(r storage.Reader, tenantID string, f Filter, limit int) (records []Rec
 		last = sequenceOf(key)
 		if match {
 			records = append(records, rec)
+			size += len(raw)
 		}
 		return true
 	})

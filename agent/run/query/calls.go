@@ -100,7 +100,7 @@ func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, s
 		if !f.has(&c.Call) {
 			continue
 		}
-		if size += len(c.Input); len(list) == limit || size > maxPage && len(list) > 0 {
+		if size += len(c.Input); len(list) == limit || size > tenancy.PageBytes && len(list) > 0 {
 			return list, entries[i-1], nil
 		}
 		if err := setCallDeadline(v, c, state.KeysOf(tenantID, part[1]), ends); err != nil {

@@ -162,12 +162,11 @@ func (f *Filter) index(tenantID string) (walk list, also []list) {
 	return lists[0], lists[1:]
 }
 
-// Limits of one page. After examining MaxScanned entries, or with more than maxPage bytes of outputs,
-// the page ends early, with a cursor to continue.
+// Limits of one page. After examining MaxScanned entries, or with more than tenancy.PageBytes
+// of outputs, the page ends early, with a cursor to continue.
 const (
 	lookAhead = 128 // entries read at once, and firstLook after entries were skipped
 	firstLook = 8
-	maxPage   = 4 << 20  // bytes of outputs
 	maxSearch = 64 << 20 // bytes of journals
 )
 
@@ -217,7 +216,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 			if one.Output != nil {
 				size += len(one.Output.Text) + len(one.Output.Artifacts)
 			}
-			if size > maxPage && i > 0 {
+			if size > tenancy.PageBytes && i > 0 {
 				more = entries[i-1]
 				break
 			}

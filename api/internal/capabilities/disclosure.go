@@ -155,12 +155,12 @@ func (h Handler) grantedAgents(
 	found = make(map[string]*agent.Agent)
 
 	if slices.ContainsFunc(t.grants, func(g *registry.Grant) bool { return g.Agents == nil }) {
-		all, next, _, err := h.services.Catalog.ListAgents(h.Context(), read, t.ID, "", registry.MaxListed)
+		all, more, err := tenancy.First(h.Context(), read, t.ID, registry.MaxListed, h.services.Catalog.ListAgents)
 		if err != nil {
 			return nil, false, err
 		}
 
-		if next == "" {
+		if !more {
 			for i := range all {
 				found[all[i].ID] = &all[i]
 			}
@@ -284,7 +284,7 @@ func (h Handler) discloseTools(
 
 // listTools adds a tenant's first tools to caps.
 func (h Handler) listTools(read storage.Read, tenantID string, caps *registry.Capabilities) error {
-	tools, _, _, err := h.services.Catalog.ListTools(h.Context(), read, tenantID, "", registry.MaxListed)
+	tools, _, err := tenancy.First(h.Context(), read, tenantID, registry.MaxListed, h.services.Catalog.ListTools)
 	for i := range tools {
 		caps.Tools = append(caps.Tools, registry.ToolOffered{ID: tools[i].ID})
 	}

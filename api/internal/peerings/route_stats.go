@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/routestats"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // RouteStats responds with the states of the targets of the tenant's routes, and the results of
@@ -35,7 +36,7 @@ func (h Handler) RouteStats() error {
 
 // allRoutes returns the tenant's routes, by id.
 func (h Handler) allRoutes(read storage.Read) ([]*placement.Route, error) {
-	page, _, _, err := h.services.Routes.List(h.Context(), read, h.Auth.TenantID, "", placement.MaxRoutes)
+	page, _, err := tenancy.First(h.Context(), read, h.Auth.TenantID, placement.MaxRoutes, h.services.Routes.List)
 
 	all := make([]*placement.Route, len(page))
 	for i := range page {

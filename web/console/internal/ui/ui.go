@@ -183,7 +183,8 @@ func (q *Request) AgentNames() func(agentID string) string {
 		if !q.May("agents:read") {
 			return nil
 		}
-		return Items(q.API.Agents().Page(q.Context(), "", 200))
+		first, _, _ := First(q.Context(), q.API.Agents(), 200) // without names, the ids are shown
+		return first
 	})
 	return func(agentID string) string {
 		if i := slices.IndexFunc(agents(), func(a client.Agent) bool { return a.ID == agentID }); i >= 0 {
