@@ -111,7 +111,8 @@ func (w *worker) prepareModel(request *model.ChatRequest) Outcome {
 		}
 		w.tenant, w.caller.Tenant = now, now
 	}
-	call, err := w.r.o.Gateway.Prepare(w.ctx, w.caller, request)
+	ctx := model.WithRedactionLoad(w.ctx, &redactionLoad{w: w})
+	call, err := w.r.o.Gateway.Prepare(ctx, w.caller, request)
 	if err != nil {
 		return Outcome{Kind: ModelPrepared, Err: err, Interrupted: w.ctx.Err() != nil, Moves: w.movesAfter(err)}
 	}

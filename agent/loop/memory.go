@@ -74,3 +74,21 @@ func (w *worker) account(action *Action, in *Outcome) {
 		w.memory.Refund(max(toolBytes-len(in.Output), 0))
 	}
 }
+
+// redactionLoad reserves a run's memory for the values that its ruleset finds in one step.
+type redactionLoad struct {
+	w    *worker
+	held int // matches
+}
+
+// Hold implements model.RedactionLoad.
+func (l *redactionLoad) Hold(matches int) error {
+	if matches > l.held {
+		l.w.memory.Reserve(l.w.ctx, (matches-l.held)*model.MatchBytes)
+		l.held = matches
+	}
+	return nil
+}
+
+// Done implements model.RedactionLoad.
+func (*redactionLoad) Done() {}

@@ -51,6 +51,11 @@ func (e *Engine) Rules(ctx context.Context, tenantID, policyID string) (model.Ru
 	if err != nil {
 		return nil, err
 	}
+
+	load := model.RedactionLoadOf(ctx)
+	if load != nil && !rules.reversible {
+		return counted{rules, load}, nil
+	}
 	if !rules.reversible {
 		return rules, nil
 	}
@@ -58,7 +63,7 @@ func (e *Engine) Rules(ctx context.Context, tenantID, policyID string) (model.Ru
 	if err != nil {
 		return nil, err
 	}
-	return &reversible{Rules: rules, vault: newVault(key)}, nil
+	return &reversible{Rules: rules, load: load, vault: newVault(key)}, nil
 }
 
 // Key returns the secret key of a tenant's placeholders.

@@ -35,7 +35,7 @@ func (p *pass) json(raw json.RawMessage, path func() string) json.RawMessage {
 		// Without escapes, the strings appear verbatim in the JSON text, between delimiters that can't be part of a match. So if
 		// nothing is found in the whole text, there is nothing in the strings either.
 		text := string(raw)
-		scan := scanner{rules: p.rules}
+		scan := scanner{rules: p.rules, tally: p.tally}
 		scan.scan(text)
 
 		if known, _, _ := p.vault.nextKnown(text, 0); known == nil && len(scan.redactions) == 0 {
@@ -145,7 +145,7 @@ func (w *jsonWalk) check(means string, from, to int, at *step) {
 // literal returns what is written for the value between from and to, whose redacted text is got.
 func (w *jsonWalk) literal(got string, from, to int) []byte {
 	if w.pass.exact {
-		replaced, _ := w.pass.vault.conceal(string(w.in[from:to]), nil)
+		replaced, _ := w.pass.vault.conceal(string(w.in[from:to]), nil, nil)
 		literal := []byte(replaced)
 		if replaced == got || (rawjson.Valid(literal) && rawjson.TextOrRaw(literal) == got) {
 			return literal

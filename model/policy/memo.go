@@ -55,7 +55,7 @@ func (p *pass) jsonField(raw json.RawMessage, path func() string) json.RawMessag
 
 // record scans a field in a pass of its own.
 func record[T any](p *pass, scan func(*pass) T) (result scanned[T]) {
-	own, known := &pass{rules: p.rules, vault: p.vault}, 0
+	own, known := &pass{rules: p.rules, vault: p.vault, tally: p.tally}, 0
 	if p.vault != nil {
 		known = len(p.vault.added)
 	}

@@ -183,13 +183,13 @@ func (v *vault) knownAt(s string) (*hidden, int) {
 // conceal replaces what the detectors have found in s by placeholders, and between those places
 // every value that is known already. Detectors judge by context, and the model decides in which
 // context a value is restored: without this, {"order": "030 1234567"} would reveal a phone number.
-func (v *vault) conceal(s string, found []model.Redaction) (string, []model.Redaction) {
+func (v *vault) conceal(s string, found []model.Redaction, t *tally) (string, []model.Redaction) {
 	widenPhones(s, found)
 	for i := range found {
 		found[i].Replacement = v.add(found[i].Type, s[found[i].Start:found[i].End]).Placeholder
 	}
 
-	all := v.joinOverlaps(s, found)
+	all := v.joinOverlaps(s, found, t)
 	if len(all) == 0 {
 		return s, nil
 	}
@@ -207,7 +207,7 @@ func (v *vault) conceal(s string, found []model.Redaction) (string, []model.Reda
 // joinOverlaps returns the places of the found and the known values in s, with one for all that overlap.
 // A peer or a model chooses the text around a restored value. In "a@b.cDE89 3704 …", a detector finds an address,
 // which would hide only the beginning of the IBAN.
-func (v *vault) joinOverlaps(s string, found []model.Redaction) (joined []model.Redaction) {
+func (v *vault) joinOverlaps(s string, found []model.Redaction, t *tally) (joined []model.Redaction) {
 	add := func(r model.Redaction) {
 		if len(joined) == 0 || r.Start >= joined[len(joined)-1].End {
 			joined = append(joined, r)
@@ -220,7 +220,7 @@ func (v *vault) joinOverlaps(s string, found []model.Redaction) (joined []model.
 		}
 	}
 
-	for at := 0; at < len(s); {
+	for at := 0; at < len(s) && t.allows(len(joined)); {
 		h, start, end := v.nextKnown(s, at)
 		for ; len(found) > 0 && found[0].Start <= start; found = found[1:] {
 			add(found[0])

@@ -19,6 +19,7 @@ const FetchTool = "tool.http.fetch"
 // replaced itself, so a placeholder from anywhere else stays text.
 type reversible struct {
 	*Rules
+	load model.RedactionLoad // may be nil
 
 	mu    sync.Mutex
 	vault *vault
@@ -36,14 +37,14 @@ func (*reversible) Reversible() {}
 func (r *reversible) Texts(texts []string, path string) ([]string, model.PolicyOutcome, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.texts(&pass{rules: &r.in, vault: r.vault}, texts, path)
+	return r.texts(&pass{rules: &r.in, vault: r.vault, tally: newTally(r.load)}, texts, path)
 }
 
 // Request implements model.Rules.
 func (r *reversible) Request(req *model.ChatRequest) (*model.ChatRequest, model.PolicyOutcome, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out, outcome, err := r.request(&pass{rules: &r.in, vault: r.vault}, req)
+	out, outcome, err := r.request(&pass{rules: &r.in, vault: r.vault, tally: newTally(r.load)}, req)
 	if len(out.Tools) > 0 {
 		r.tools = out.Tools
 	}

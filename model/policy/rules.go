@@ -74,23 +74,35 @@ type pass struct {
 	vault      *vault     // set if values are replaced by placeholders instead of marks
 	exact      bool       // a JSON text changes only where it has values, even if it is then no longer valid
 	memo       *memo.Memo // has the results for fields of earlier requests; may be nil
+	tally      *tally     // may be nil
 }
 
 // text returns s with all redactions applied.
 func (p *pass) text(s string, path func() string) string {
-	scan := scanner{rules: p.rules, label: p.label, value: p.value}
+	if !p.tally.allows(0) {
+		return s
+	}
+
+	scan := scanner{rules: p.rules, label: p.label, value: p.value, tally: p.tally}
 	// A placeholder gets no quotes in place of a JSON number, so that restoring it gives the same text.
 	scan.verbatim = p.vault != nil
 	scan.scan(s)
+	if !p.tally.keep(len(scan.denied), "") {
+		return s
+	}
+
 	p.denied = append(p.denied, scan.denied...)
 	changed, found := scan.take(), scan.redactions
 	if p.vault != nil {
-		changed, found = p.vault.conceal(s, found)
+		changed, found = p.vault.conceal(s, found, p.tally)
 	}
 	if len(found) == 0 {
 		return s
 	}
 	at := path()
+	if !p.tally.keep(len(found), at) {
+		return s
+	}
 	for i := range found {
 		found[i].Path = at
 	}
@@ -170,6 +182,10 @@ func (r *Rules) texts(p *pass, texts []string, path string) ([]string, model.Pol
 			changed[i] = got
 		}
 	}
+	if err := p.tally.end(); err != nil {
+		return nil, allowed, err
+	}
+
 	o, err := p.outcome(r.id)
 	if r.reportOnly {
 		return texts, report(o), nil
@@ -192,6 +208,10 @@ func (r *Rules) request(p *pass, req *model.ChatRequest) (*model.ChatRequest, mo
 		p.settings(req, &out)
 		p.messages(req, &out)
 	}
+	if err := p.tally.end(); err != nil {
+		return &model.ChatRequest{}, allowed, err
+	}
+
 	o, err := p.outcome(r.id)
 	if r.reportOnly {
 		return req, report(o), nil
@@ -346,7 +366,7 @@ func (p *pass) cleanState(state json.RawMessage, path func() string) bool {
 	before := len(p.redactions)
 	decoder := json.NewDecoder(bytes.NewReader(state))
 	decoder.UseNumber()
-	for previous := ""; ; {
+	for previous := ""; len(p.redactions) == before; {
 		token, err := decoder.Token()
 		text := ""
 		switch token := token.(type) {
@@ -366,6 +386,7 @@ func (p *pass) cleanState(state json.RawMessage, path func() string) bool {
 		}
 		previous = text
 	}
+	return false
 }
 
 // isOpaque reports whether a member is a signature or ciphertext in base64.

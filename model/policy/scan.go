@@ -20,6 +20,8 @@ type scanner struct {
 	anchored bool
 	// verbatim is set if matches are replaced as they are, even if that makes JSON invalid.
 	verbatim bool
+	// tally may end the scan of a complete text early; it may be nil.
+	tally *tally
 
 	buf  string // the undecided text, preceded by its context
 	from int    // start of the undecided part in buf
@@ -57,7 +59,7 @@ func (s *scanner) decide(final bool) {
 	addresses := s.rules.wholeAddresses && s.kinds&kEmail != 0
 	i := s.from
 	var from, to int // the next positions that are near an anchor
-	for i < len(w.buf) {
+	for i < len(w.buf) && s.tally.allows(len(s.redactions)+len(s.denied)) {
 		if s.anchored {
 			if i >= to {
 				from, to = nextCandidates(w.buf, i)
