@@ -33,7 +33,11 @@ func (s *Server) handler(rt *router) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := &call{s: s}
 		c.Call = s.node.NewCall(w, r, c)
-		defer func() { c.ReleaseMemory(); c.Conn.Unpin() }()
+		defer func() {
+			c.EndTurn()
+			c.ReleaseMemory()
+			c.Conn.Unpin()
+		}()
 		defer func() {
 			p := recover()
 			switch {
@@ -118,7 +122,20 @@ func (c *call) run(rt *router) error {
 	if err := c.checkOperation(fromPeer); err != nil {
 		return err
 	}
+
+	c.countLoad()
 	return c.route.serve(c)
+}
+
+// countLoad subjects what a tenant's request reads or redacts to the node's limits.
+func (c *call) countLoad() {
+	switch {
+	case c.Auth == nil || c.Peer != nil:
+	case c.route.Method == http.MethodGet:
+		c.OnlyReads()
+	case c.route.Scope == tenancy.ModelsInvoke || c.route.Scope == tenancy.PolicyCheck:
+		c.CountRedaction()
+	}
 }
 
 // authorize checks that the authenticated caller may use the route.

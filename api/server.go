@@ -38,6 +38,7 @@ import (
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/secret"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/meter"
@@ -180,7 +181,9 @@ type Options struct {
 	BodyMemory int64
 	// MediumBodyMemory is the same for the first MiB of bodies above 64 KiB; 0 means no limit.
 	MediumBodyMemory int64
-	Logger           *zap.Logger
+	// Turns limits the long computations of requests; nil means a queue of the Server's own.
+	Turns  *turns.Queue
+	Logger *zap.Logger
 }
 
 // DefaultBodyMemory is enough for eight bodies of the maximum size, six of them from one tenant.
@@ -275,6 +278,7 @@ func newServer(o Options, joins Joins) *Server {
 		guard:   ownership.Guard{ownership.Run: o.RunQueries, ownership.File: o.Files, ownership.Response: o.Responses},
 		node: request.Node{
 			Store: o.Store, Tenants: o.Tenants, Behind: o.Behind, Log: o.Logger,
+			Turns:        cmp.Or(o.Turns, turns.New(turns.Options{})),
 			Streams:      request.NewStreamRegistry(o.About.maxStreams()),
 			LargeBodies:  request.BodyPool{Limit: o.BodyMemory},
 			MediumBodies: request.BodyPool{Limit: o.MediumBodyMemory},
@@ -287,7 +291,7 @@ func newServer(o Options, joins Joins) *Server {
 // validate returns an error that names a missing service, so that it's noticed at startup and not by the first request that needs
 // it.
 func (o *Options) validate() error {
-	optional := []string{"Drill", "Federation", "Denials", "Logger", "Replica"}
+	optional := []string{"Drill", "Federation", "Denials", "Logger", "Replica", "Turns"}
 
 	// Every other pointer or interface is a required service, so that a new one can't be forgotten here.
 	for field, value := range reflect.ValueOf(*o).Fields() {

@@ -27,6 +27,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Drill:            n.drill(),
 		BodyMemory:       large,
 		MediumBodyMemory: medium,
+		Turns:            w.turns,
 		Store:            w.store,
 		Replica:          w.store,
 		Tenants:          w.directory,

@@ -56,6 +56,7 @@ func FuzzProtocol(f *testing.F) {
 			return // the API reads the body, and refuses these
 		}
 		answer := a2a.Protocol{}.Answer(t.Context(), &runs.A2ARequest{
+			Hold:       func(int64) error { return nil },
 			RPCRequest: runs.RPCRequest{JSONRPC: "2.0", ID: json.RawMessage(strings.TrimSpace(id)), Method: method, Params: json.RawMessage(params)},
 			Answered:   func(context.Context, string) (bool, error) { return false, nil },
 			Changed:    func(context.Context, string) (time.Time, error) { return time.Time{}, nil },

@@ -22,8 +22,6 @@ const (
 	// maxListed is how many of the newest matching runs a list covers. Each page reads them all,
 	// because the protocol wants a total, and an order that no index has.
 	maxListed = 10_000
-	// maxPageBytes is the size after which a page ends early.
-	maxPageBytes = 4 << 20
 )
 
 // listing are the parameters of ListTasks.
@@ -100,7 +98,7 @@ func (q *request) list(ctx context.Context) (*taskList, error) {
 		if last != "" && at >= last {
 			continue
 		}
-		if len(page.Tasks) == page.PageSize || size > maxPageBytes {
+		if len(page.Tasks) == page.PageSize || size > tenancy.PageBytes {
 			page.NextPageToken = tenancy.Cursor(q.TenantID, "a2a-tasks", filter, last)
 			break
 		}
@@ -110,6 +108,9 @@ func (q *request) list(ctx context.Context) (*taskList, error) {
 		}
 		if last = at; raw != nil {
 			page.Tasks, size = append(page.Tasks, raw), size+len(raw)
+		}
+		if err := q.Hold(int64(size)); err != nil {
+			return nil, err
 		}
 	}
 	return page, nil

@@ -22,7 +22,7 @@ const defaultBody = 1 << 20
 const UploadMemory = 1 << 20
 
 // The time allowed for receiving a body is BodyPatience, plus one second for each bodyPace bytes of
-// the route's size limit.
+// the route's size limit. It ends earlier if bodyPace more bytes don't arrive within BodyPatience.
 const (
 	BodyPatience = 30 * time.Second
 	bodyPace     = 64 << 10
@@ -133,10 +133,13 @@ type BodyReader struct {
 	c     *Call
 	from  io.Reader
 	limit int64
+	// latest is the deadline of the whole body, and progress the bytes since the deadline was extended.
+	latest   time.Time
+	progress int
 }
 
-// OpenBody returns a reader of the body. The reader ends at the route's size limit, and after the time
-// that a body of that size may take.
+// OpenBody returns a reader of the body. The reader ends at the route's size limit, after the time
+// that a body of that size may take, and when the body stalls.
 func (c *Call) OpenBody() (*BodyReader, error) {
 	limit := c.Route.MaxBody
 	limit = cmp.Or(limit, defaultBody)
@@ -147,8 +150,11 @@ func (c *Call) OpenBody() (*BodyReader, error) {
 	if c.Request.ContentLength > limit {
 		return nil, c.tooLarge(limit)
 	}
-	c.AwaitBody(BodyPatience + time.Duration(limit/bodyPace)*time.Second)
-	return &BodyReader{c, http.MaxBytesReader(c.Writer, c.Request.Body, limit), limit}, nil
+	c.AwaitBody(BodyPatience)
+	return &BodyReader{
+		c: c, from: http.MaxBytesReader(c.Writer, c.Request.Body, limit), limit: limit,
+		latest: time.Now().Add(BodyPatience + time.Duration(limit/bodyPace)*time.Second),
+	}, nil
 }
 
 // Received removes the deadline, once the whole body is there.
@@ -159,7 +165,17 @@ func (b *BodyReader) Received() {
 // Read implements io.Reader.
 func (b *BodyReader) Read(into []byte) (int, error) {
 	b.c.Reading = true
+	if b.progress >= bodyPace {
+		b.progress = 0
+		b.c.AwaitBody(min(BodyPatience, time.Until(b.latest)))
+	}
+
 	n, err := b.from.Read(into)
+	b.progress += n
+	if err != nil { // after the body's end, a deadline would cancel the request
+		b.progress = 0
+	}
+
 	_, large := errors.AsType[*http.MaxBytesError](err)
 	switch {
 	case err == nil || errors.Is(err, io.EOF):

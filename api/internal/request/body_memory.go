@@ -19,7 +19,8 @@ const (
 	valueWeight = 96
 )
 
-// A BodyPool counts the memory of request bodies in progress. One sender may use three quarters of it.
+// A BodyPool counts the memory of request bodies and responses in progress. One sender may use three
+// quarters of what the other senders aren't using.
 type BodyPool struct {
 	Limit int64 // 0: none
 
@@ -28,7 +29,7 @@ type BodyPool struct {
 	of    map[string]int64 // by sender
 }
 
-// share returns the bytes that one sender may reserve.
+// share returns the bytes that one sender may reserve of an idle pool.
 func (p *BodyPool) share() int64 { return p.Limit / 4 * 3 }
 
 // mostForValues returns the most that one request reserves for its values, however many it has. An idle
@@ -52,7 +53,9 @@ func (p *BodyPool) reserve(r *bodyReservation, sender string, n int64) error {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.total+n > p.Limit || p.of[r.sender]+n > p.share() {
+	own := p.of[r.sender]
+	leftByOthers := p.Limit - (p.total - own)
+	if own+n > leftByOthers/4*3 {
 		return fault.New(fault.RateLimited,
 			"This node is busy with other large requests; try again in a moment.").After(time.Second)
 	}
@@ -177,6 +180,20 @@ func (c *Call) HoldStored() func(bytes int64) error {
 		read += int(bytes)
 		return c.holdPiece(before, int(bytes))
 	}
+}
+
+// HoldTotal raises the request's reservation to that of a body of n bytes. An idle node has room for any n.
+func (c *Call) HoldTotal(n int64) error {
+	if n <= smallBody {
+		return nil
+	}
+
+	medium, large := &c.node.MediumBodies, &c.node.LargeBodies
+	err := medium.reserve(&c.medium, c.bodySender(), min(n, largeBody, medium.mostForValues())-c.medium.bytes)
+	if err != nil {
+		return err
+	}
+	return large.reserve(&c.large, c.bodySender(), min(n-largeBody, large.mostForValues())-c.large.bytes)
 }
 
 // ReleaseMemory returns the memory that the request has reserved. It may be called several times.

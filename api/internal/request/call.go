@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -77,6 +78,9 @@ type Call struct {
 	FieldName func(parameter string) string
 	large     bodyReservation // of Node.LargeBodies
 	medium    bodyReservation // of Node.MediumBodies
+
+	// turn is set if the request only reads: see OnlyReads.
+	turn *turns.Turn
 
 	// The state of a put.
 

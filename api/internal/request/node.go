@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -22,6 +23,7 @@ type Node struct {
 	// Behind returns an error while the node doesn't learn what happens in its cluster.
 	Behind  func() error
 	Streams *StreamRegistry
+	Turns   *turns.Queue
 	// LargeBodies counts the memory of bodies beyond their first MiB, and MediumBodies counts the
 	// first MiB.
 	LargeBodies, MediumBodies BodyPool

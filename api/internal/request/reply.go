@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +31,10 @@ func (c *Call) Result(index uint64, err error, status int, fields ...reply.Field
 
 // Reply responds with a JSON object of the given fields, plus correlation_id and tenant_id.
 func (c *Call) Reply(status int, fields ...reply.Field) error {
-	b := make([]byte, 0, 1024)
+	const spare = 1024 // for the short fields, so that they don't make b grow by copying
+
+	c.turn.Finish()
+	b := make([]byte, 0, spare)
 	b = append(b, '{')
 	for _, f := range fields {
 		if f.Name == "" && f.Value == nil {
@@ -40,6 +44,9 @@ func (c *Call) Reply(status int, fields ...reply.Field) error {
 		raw, err := json.Marshal(f.Value)
 		if err != nil {
 			return fmt.Errorf("api: failed to encode %s: %w", f.Name, err)
+		}
+		if len(raw) > spare {
+			b = slices.Grow(b, len(raw)+spare)
 		}
 		if f.Name == "" {
 			raw = raw[1 : len(raw)-1] // without the braces
@@ -58,6 +65,9 @@ func (c *Call) Reply(status int, fields ...reply.Field) error {
 
 // ReplyRaw responds with the body b and the standard headers.
 func (c *Call) ReplyRaw(status int, kind string, b []byte) error {
+	if err := c.holdResponse(b); err != nil {
+		return err
+	}
 	c.SetStandardHeaders()
 	return c.WriteBody(status, kind, b)
 }
@@ -94,8 +104,11 @@ func (c *Call) NoContent(index uint64, err error) error {
 	return nil
 }
 
-// SetStandardHeaders sets the headers that every response has.
+// SetStandardHeaders sets the headers that every response has. It ends the request's turn, because
+// the client may read slowly.
 func (c *Call) SetStandardHeaders() {
+	c.EndTurn()
+
 	h := c.Writer.Header()
 	h.Set("X-Request-Id", c.RequestID)
 	h.Set("X-Correlation-Id", c.CorrelationID)

@@ -64,6 +64,8 @@ type A2ARequest struct {
 	// Release gives back the memory that is reserved for Params, which must be dropped first.
 	// Release may be called several times.
 	Release func()
+	// Hold reserves memory for a response of this size, or fails if the node is busy.
+	Hold func(bytes int64) error
 }
 
 // A2AAnswer is the response that a client gets: either Body, which is JSON, or Stream.
@@ -119,7 +121,7 @@ func (h Handler) CallAgent() error {
 		MayApprove: h.Auth.Has(tenancy.CallsApprove),
 		Whole:      served.whole || h.wantsWhole(),
 		AsText:     h.wantsWhole(),
-		Release:    h.ReleaseMemory, API: h.Checks.AsCaller(), Journal: h.readJournal,
+		Release:    h.ReleaseMemory, Hold: h.HoldTotal, API: h.Checks.AsCaller(), Journal: h.readJournal,
 		Answered: func(ctx context.Context, key string) (bool, error) {
 			return h.services.RunQueries.IsDone(ctx, h.Auth.TenantID,
 				tenancy.Idempotency{Principal: h.Auth.Principal.ID, Operation: anyCall, Key: key})

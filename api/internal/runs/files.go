@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/api/internal/request"
@@ -74,6 +75,10 @@ func (h Handler) FileContent() error {
 		h.Writer.WriteHeader(http.StatusOK)
 		return nil
 	}
+	if err := h.HoldTotal(min(f.Bytes, bucket.PieceBytes)); err != nil {
+		return err
+	}
+
 	rc := http.NewResponseController(h.Writer)
 	err = h.services.Files.Content(h.Context(), f, func(piece []byte) error {
 		if !h.Wrote {

@@ -106,6 +106,8 @@ func (h Handler) SearchMemory() error {
 	if err := h.DecodeBody(&q); err != nil {
 		return err
 	}
+
+	h.OnlyReads()
 	ctx := budget.WithSpender(h.Context(), budget.Spender{UserID: h.UserID})
 	found, index, err := h.services.Memory.Search(ctx, read, h.Auth, h.Param("ns"), q)
 	if err != nil {

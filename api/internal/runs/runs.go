@@ -217,6 +217,9 @@ func (h Handler) ListRuns() error {
 
 // RunContext responds with the messages that a run's models get.
 func (h Handler) RunContext() error {
+	if err := h.HoldTotal(tenancy.PageBytes); err != nil { // redacting the context may outlast the turn
+		return err
+	}
 	return request.GetOne(h.Call, "context", "run_id", h.services.History.Context)
 }
 
