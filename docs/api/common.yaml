@@ -81,7 +81,7 @@ components:
     Limit:
       name: limit
       in: query
-      description: How many at most.
+      description: How many at most. A page of large items ends early; only a null `next_cursor` ends the list.
       schema: {type: integer, minimum: 1, maximum: 500, default: 50}
     Cursor:
       name: cursor

@@ -3029,7 +3029,7 @@ paths:
       operationId: memoryList
       tags: [memory]
       summary: List the values of a namespace, by key
-      description: A page ends early once its values exceed 8 MiB.
+      description: A page ends early once its values exceed 4 MiB.
       security:
         - bearer: []
         - apiKey: []
