@@ -244,7 +244,7 @@ release-contract:
 	$(GO) test -count=1 ./tests/stable -update
 
 # All of it takes nearly an hour; ONLY=raft,gossip takes some measures only, ROUNDS=2 makes it shorter.
-# ONLY=overload and ONLY=aged are not among them; SIZE=N sets the runs that the node of aged stores.
+# ONLY=overload, ONLY=sellers and ONLY=aged are not among them; SIZE=N sets the runs that the node of aged stores.
 # BASE=commit compares the agent and gateway workloads with a build of that commit, and BASE=baseline with Preview 6.
 # PEERS=1 compares them with Restate, DBOS, Portkey and LiteLLM, and routing with HAProxy and LiteLLM.
 bench: build

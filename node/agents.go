@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/rule"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/erasure"
 	"github.com/nexixai/agentos/agent/run/reconcile"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -253,6 +254,7 @@ func (n *Node) openRuns() {
 		Policy:        w.gateway,
 		Rulesets:      w.policy,
 		Placer:        w.placer,
+		PeerOutlook:   n.peerOutlook,
 		Files:         file.AnyType{Service: w.files},
 		FilePolicy:    w.gateway,
 		Repeatable:    n.repeatable,
@@ -347,6 +349,11 @@ func (n *Node) openLoop() {
 		Clock:     w.running,
 		Time:      w.clock.Time,
 	})
+}
+
+// peerOutlook asks the forwarder, which is opened after the services of runs.
+func (n *Node) peerOutlook(it queue.Item, targets []run.Target) queue.Outlook {
+	return n.w.forwarder.Outlook(it, targets)
 }
 
 func (n *Node) openForwarding() {

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
@@ -75,6 +76,10 @@ func (w *worker) plan() (*Plan, error) {
 	}
 	if work.IsCheck() {
 		return p, nil
+	}
+	if work.TooLate {
+		return p, fault.New(fault.RateLimited, "The run was not started, because it has waited for a worker "+
+			"for so long that too little of its time remains.").With("limit", run.BacklogLimit)
 	}
 	if err := w.planReplay(p); err != nil {
 		return p, err

@@ -34,7 +34,8 @@ type waitingItems struct {
 	byAge   list.List                // of waitingItem, oldest first
 	byTurn  map[string]*list.Element // by the key of the turn
 	byParty map[string]int
-	served  int // items that have left the queue
+	served  int  // items that have left the queue
+	full    bool // see Outlook.Full
 }
 
 type waitingItem struct {
@@ -46,12 +47,19 @@ type waitingItem struct {
 type Outlook struct {
 	// Waited is how long the oldest item has waited. Expected is how long the new one would wait.
 	Waited, Expected time.Duration
+	// Full says that an item was added as refused since the backlog was last empty.
+	Full bool
 }
 
-// WatchBacklogs returns Backlogs that follow the store until Close. The items of parties with the
-// same account count against each other.
+// NewBacklogs returns Backlogs for a queue outside the store, whose owner calls Add and Remove. The items
+// of parties with the same account count against each other.
+func NewBacklogs(account func(party string) string) *Backlogs {
+	return &Backlogs{account: account, tenants: map[string]map[accountLine]*waitingItems{}}
+}
+
+// WatchBacklogs returns Backlogs that follow the store until Close.
 func WatchBacklogs(s storage.Store, account func(party string) string) *Backlogs {
-	b := &Backlogs{account: account, tenants: map[string]map[accountLine]*waitingItems{}}
+	b := NewBacklogs(account)
 	b.stop = s.Watch(turnKeys, b)
 	return b
 }
@@ -69,9 +77,9 @@ func (b *Backlogs) Applied(_ uint64, changes []storage.Change) {
 		case c.RangeEnd != "":
 			b.removeRange(c.Key, c.RangeEnd)
 		case c.Value == nil:
-			b.remove(c.Key)
+			b.remove(b.locate(c.Key), true)
 		default:
-			b.add(strings.Clone(c.Key))
+			b.add(b.locate(strings.Clone(c.Key)))
 		}
 	}
 }
@@ -83,60 +91,88 @@ func (b *Backlogs) Jumped(uint64) {
 	clear(b.tenants)
 }
 
-// locate parses the key of a turn. tenantID is "" if the key is corrupt.
-func (b *Backlogs) locate(turnKey string) (tenantID, party string, line accountLine) {
+// Add records that an item waits, unless it does already. refused says that its server had no room for it.
+func (b *Backlogs) Add(it Item, refused bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	w := b.add(b.spotOf(&it))
+	w.full = w.full || refused
+}
+
+// Remove records that an item no longer waits. served says that its work has begun.
+func (b *Backlogs) Remove(it Item, served bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.remove(b.spotOf(&it), served)
+}
+
+// spot is where an item waits. key identifies the item there.
+type spot struct {
+	tenantID, party, key string
+	line                 accountLine
+}
+
+func (b *Backlogs) spotOf(it *Item) spot {
+	line := accountLine{account: b.account(it.Party), region: it.region(), rank: it.Priority}
+	return spot{tenantID: it.TenantID, party: it.Party, key: it.RunID, line: line}
+}
+
+// locate parses the key of a turn. The tenant is "" if the key is corrupt.
+func (b *Backlogs) locate(turnKey string) spot {
 	part := strings.Split(strings.TrimPrefix(turnKey, turnKeys), "/")
 	if len(part) != 7 {
-		return "", "", line
+		return spot{key: turnKey}
 	}
 
 	rank, _ := strconv.Atoi(part[1])
-	party = part[6]
-	return part[2], party, accountLine{account: b.account(party), region: part[0], rank: Priority(rank)}
+	line := accountLine{account: b.account(part[6]), region: part[0], rank: Priority(rank)}
+	return spot{tenantID: part[2], party: part[6], key: turnKey, line: line}
 }
 
-func (b *Backlogs) add(turnKey string) {
-	tenantID, party, line := b.locate(turnKey)
-	if b.tenants[tenantID] == nil {
-		b.tenants[tenantID] = map[accountLine]*waitingItems{}
+func (b *Backlogs) add(at spot) *waitingItems {
+	if b.tenants[at.tenantID] == nil {
+		b.tenants[at.tenantID] = map[accountLine]*waitingItems{}
 	}
 
-	w := b.tenants[tenantID][line]
+	w := b.tenants[at.tenantID][at.line]
 	if w == nil {
 		w = &waitingItems{byTurn: map[string]*list.Element{}, byParty: map[string]int{}}
-		b.tenants[tenantID][line] = w
+		b.tenants[at.tenantID][at.line] = w
 	}
 
-	if w.byTurn[turnKey] == nil { // otherwise the item has only changed its place
-		w.byTurn[turnKey] = w.byAge.PushBack(waitingItem{since: time.Now(), servedBefore: w.served})
-		w.byParty[party]++
+	if w.byTurn[at.key] == nil { // otherwise the item has only changed its place
+		w.byTurn[at.key] = w.byAge.PushBack(waitingItem{since: time.Now(), servedBefore: w.served})
+		w.byParty[at.party]++
 	}
+	return w
 }
 
-func (b *Backlogs) remove(turnKey string) {
-	tenantID, party, line := b.locate(turnKey)
-	w := b.tenants[tenantID][line]
+func (b *Backlogs) remove(at spot, served bool) {
+	w := b.tenants[at.tenantID][at.line]
 	if w == nil {
 		return
 	}
 
-	w.served++
-	if w.byTurn[turnKey] == nil {
+	if served {
+		w.served++
+	}
+	if w.byTurn[at.key] == nil {
 		return
 	}
 
-	w.byAge.Remove(w.byTurn[turnKey])
-	delete(w.byTurn, turnKey)
-	w.byParty[party]--
+	w.byAge.Remove(w.byTurn[at.key])
+	delete(w.byTurn, at.key)
+	w.byParty[at.party]--
 
-	if w.byParty[party] == 0 {
-		delete(w.byParty, party)
+	if w.byParty[at.party] == 0 {
+		delete(w.byParty, at.party)
 	}
 	if len(w.byTurn) == 0 {
-		delete(b.tenants[tenantID], line)
+		delete(b.tenants[at.tenantID], at.line)
 	}
-	if len(b.tenants[tenantID]) == 0 {
-		delete(b.tenants, tenantID)
+	if len(b.tenants[at.tenantID]) == 0 {
+		delete(b.tenants, at.tenantID)
 	}
 }
 
@@ -145,18 +181,11 @@ func (b *Backlogs) removeRange(from, to string) {
 		for _, w := range lines {
 			for turnKey := range w.byTurn {
 				if from <= turnKey && turnKey < to {
-					b.remove(turnKey)
+					b.remove(b.locate(turnKey), true)
 				}
 			}
 		}
 	}
-}
-
-// Has reports whether any item of a tenant waits.
-func (b *Backlogs) Has(tenantID string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.tenants[tenantID] != nil
 }
 
 // Outlook returns what awaits a new item: the items of its account and region, at its priority or above.
@@ -177,6 +206,7 @@ func (b *Backlogs) Outlook(it Item) (o Outlook) {
 
 		oldest := w.byAge.Front().Value.(waitingItem)
 		waited := time.Since(oldest.since)
+		o.Full = o.Full || w.full
 		o.Waited = max(o.Waited, waited)
 		o.Expected += timeToServe(ahead, w.served-oldest.servedBefore, waited)
 	}

@@ -91,7 +91,7 @@ func TestBacklogs(t *testing.T) {
 
 		q.push(3, queue.Item{TenantID: "tnt_a", Priority: queue.Normal, Party: "bob"}) // they overtake
 		q.pop(103)
-		if q.Has("tnt_a") {
+		if q.Outlook(queue.Item{TenantID: "tnt_a", Priority: queue.Low}) != (queue.Outlook{}) {
 			t.Error("got a backlog after all runs have left, want none")
 		}
 
@@ -100,7 +100,7 @@ func TestBacklogs(t *testing.T) {
 			tx.DeleteRange(storage.Prefix("queue/"))
 			return nil
 		})
-		if q.Has("tnt_a") {
+		if q.Outlook(queue.Item{TenantID: "tnt_a", Priority: queue.Low}) != (queue.Outlook{}) {
 			t.Error("got a backlog after its keys were deleted, want none")
 		}
 	})

@@ -62,6 +62,9 @@ const CardSecurity Feature = 23
 // RepeatedAnswers covers the record of which question each answer to a call was for.
 const RepeatedAnswers Feature = 23
 
+// CapacityWaits covers the record of how a partner's run has waited for its executor's capacity.
+const CapacityWaits Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

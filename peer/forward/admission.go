@@ -95,20 +95,21 @@ func (r *relay) candidates() (targets []int) {
 // worthWaiting reports whether a target is at most busy, or hasn't been unavailable for long.
 func (r *relay) worthWaiting(target int) bool {
 	t := &r.run.Targets[target]
-	if t.Local {
-		return true
-	}
-
 	refusal, refused := r.run.Refusals[target]
-	unavailable := refused && refusal.Code != fault.RateLimited
+	unavailable := refused && refusal.Code != fault.RateLimited && !t.Local
 	if unavailable && r.tries >= patience {
 		return false
 	}
-	return slices.ContainsFunc(r.f.nodes(t), func(p registry.Peer) bool { return p.Ready })
+	return r.f.takesRuns(t)
 }
 
 // queue waits until one of the grants has room, or until the run or the peers change.
 func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
+	defer r.countCapacityWait(r.f.o.Now())
+	for _, grant := range grants {
+		r.joinBacklog(grant.Server, true)
+	}
+
 	r.ticket = r.f.o.Limiter.Enqueue(r.run.LimiterCaller(r.tries, r.liveness.lastSeen), grants...)
 	if len(grants) == len(r.run.Targets) && r.maxHold() == 0 { // no target can appear, and losing one ends nothing
 		changed = nil

@@ -151,6 +151,7 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 		r.liveness.reset()
 		r.input = nil
 		if g.turn != "" {
+			r.leaveBacklogs(true)
 			r.setWaits(g.turn == event.RunWaiting && it.Target().Waiting)
 		}
 	}

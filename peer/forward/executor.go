@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/inbound"
@@ -195,6 +196,9 @@ func (e *Executor) checkSender(by *Caller, o *Sender) error {
 		return fault.Invalid("forward.origin.max_timeout_ms",
 			"max_timeout_ms must not be negative, and must be omitted unless default_deadline is true.")
 
+	case o.CapacityWaitMS < 0:
+		return fault.Invalid("forward.origin.capacity_wait_ms", "capacity_wait_ms must not be negative.")
+
 	case o.FirstOrigin != "" && !id.Valid(o.FirstOrigin):
 		return fault.Invalid("forward.origin.first_origin",
 			"first_origin must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
@@ -250,6 +254,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 			TimeLimit:   o.TimeLimit,
 
 			AcceptedSchema: o.AcceptedSchema,
+			CapacityWaitMS: min(o.CapacityWaitMS, agent.MaxTimeoutMS),
 		},
 		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID},
 		Request: create, Journal: o.Journal, Meta: meta,

@@ -125,6 +125,8 @@ type Forwarder struct {
 	relays sync.WaitGroup
 	taking sync.WaitGroup
 
+	backlogs *queue.Backlogs // of the peers
+
 	mu      sync.Mutex
 	at      map[string]*relay       // by tenant/run
 	reports map[string][]*endReport // pending reports, by call that can carry them; exists during a call
@@ -140,6 +142,7 @@ func New(o Options) *Forwarder {
 		o.Now = time.Now
 	}
 	f := &Forwarder{o: o, log: o.Logger, at: make(map[string]*relay), reports: make(map[string][]*endReport), changed: make(chan struct{})}
+	f.backlogs = queue.NewBacklogs(run.BacklogAccount)
 	f.uploads = make(map[string]windows)
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
@@ -48,6 +49,10 @@ type relay struct {
 	unavailableNodes []string
 	// ticket is held while the run is queued for a peer, or occupies it.
 	ticket *limiter.Ticket
+	// backlogs are the run's entries in the backlogs of peers.
+	backlogs []queue.Item
+	// capacityWait is how long this relay has held the run because its targets had no room.
+	capacityWait time.Duration
 	// unreachableSince is since when no target of the held run has been reachable, by Options.Now;
 	// zero if one is.
 	unreachableSince time.Time
@@ -129,6 +134,7 @@ func (r *relay) advance() error {
 		err = r.step()
 	}
 	r.returnTicket()
+	r.leaveBacklogs(false)
 
 	if err := r.loadEnd(err); err != nil {
 		return err
@@ -297,6 +303,7 @@ func (r *relay) offer() error {
 	}
 
 	if target < 0 && len(busy) == 0 {
+		r.leaveBacklogs(false)
 		r.tries++
 		if err := r.targetsUnreachable(); err != nil {
 			return err

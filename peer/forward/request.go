@@ -75,6 +75,7 @@ func (r *relay) request(peer *registry.Peer, c *content) ([]byte, error) {
 			CheckApprovals:  it.ExplicitTooling,
 			Conversation:    it.Turn,
 			ResumeOf:        it.ResumeOf,
+			CapacityWaitMS:  (it.UpstreamWait + r.capacityWait).Milliseconds(),
 			BacklogExempt:   it.BacklogExempt,
 			FirstOrigin:     it.Brokering.FirstOrigin,
 			SeparateMemory:  it.Brokering.SeparateMemory,

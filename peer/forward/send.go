@@ -39,7 +39,9 @@ func (r *relay) send() error {
 func (r *relay) refused(peer *registry.Peer, response *refusal) error {
 	var advice limiter.Advice
 	overBudget := response.reason == quota.ReasonGrantBudget // a cheaper run may fit the budget
-	if response.code == fault.RateLimited && !overBudget {
+	busy := response.code == fault.RateLimited && !overBudget
+	if busy {
+		r.joinBacklog(r.run.Target().PeeringID, true)
 		advice = r.ticket.Done(limiter.Result{Outcome: limiter.Refused, Concurrent: response.limit == event.GrantSlots})
 	}
 
@@ -55,6 +57,9 @@ func (r *relay) refused(peer *registry.Peer, response *refusal) error {
 		return r.withdrawAndRequeue(why)
 	}
 
+	if busy {
+		defer r.countCapacityWait(r.f.o.Now())
+	}
 	return r.withdrawAndPause(why)
 }
 
@@ -100,6 +105,9 @@ func (r *relay) withdrawAndRequeue(why run.Refusal) error {
 // reach a second target, so the caller must know that the current one will never execute the attempt.
 func (r *relay) recordRefusal(why run.Refusal) error {
 	r.returnTicket()
+	if why.Code != fault.RateLimited {
+		r.leaveBacklogs(false)
+	}
 
 	why.Organization = r.run.Target().Organization
 	why.Unsent = r.delivery == notDelivered && !r.transmitted
@@ -137,6 +145,7 @@ func (r *relay) markAccepted(peer *registry.Peer) {
 	r.f.observe(target.Organization, "accepted", r.run.CreatedAt)
 	r.log().Info("peer accepted forwarded run",
 		zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
+	r.joinBacklog(target.PeeringID, false)
 	r.unavailableNodes = nil
 	r.run.Phase = run.Accepted // the store is updated with the first event that comes back
 }

@@ -81,6 +81,8 @@ type Sender struct {
 	// BacklogExempt says that the run is a child run, a resume, or the run of a schedule or a trigger,
 	// which the receiver doesn't refuse for overload.
 	BacklogExempt bool `json:"backlog_exempt,omitempty"`
+	// CapacityWaitMS is how long the run has waited so far because its targets had no room.
+	CapacityWaitMS int64 `json:"capacity_wait_ms,omitempty"`
 	// FirstOrigin and SeparateMemory are those of run.Brokering.
 	FirstOrigin    string `json:"first_origin,omitempty"`
 	SeparateMemory bool   `json:"separate_memory,omitempty"`

@@ -106,6 +106,7 @@ func (b *bench) onRequest() []measure {
 	return []measure{
 		{"aged", b.aged, false},
 		{"overload", b.overload, false},
+		{"sellers", b.sellers, false},
 		{"elections", b.electionsUnderLoad, false},
 		{"elections-link", b.electionsOnSlowLink, false},
 	}

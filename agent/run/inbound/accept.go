@@ -181,7 +181,10 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 			return err
 		}
 	}
-	if err := a.Write(tx, st, &options, outbound.Peer{}); err != nil || len(in.Files) == 0 {
+	if err := a.Write(tx, st, &options, outbound.Peer{}); err != nil {
+		return err
+	}
+	if err := in.recordCapacityWait(tx, st, &from); err != nil || len(in.Files) == 0 {
 		return err
 	}
 	return in.adoptFiles(tx, st)

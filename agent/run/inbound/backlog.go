@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/budget"
 )
@@ -26,4 +28,29 @@ func (s *Service) checkBacklog(ctx context.Context, a *Arrival) error {
 		err = s.commands.applyRules(r, &trial, &options)
 		return options, err
 	})
+}
+
+// recordCapacityWait adds to the record of a new run how the run has waited for capacity, if it has.
+func (in *Inbound) recordCapacityWait(tx storage.Tx, st *state.State, from *state.InboundRecord) error {
+	var wait run.CapacityWait
+	if st.Place != "" {
+		wait.QueuedAtMS = st.CreatedMS
+	}
+
+	timeoutMS := st.DeadlineMS - st.CreatedMS
+	if timeoutMS == in.RemainingMS { // otherwise the agent's timeout applies, which begins now
+		wait.UpstreamMS = in.CapacityWaitMS
+	}
+	if wait == (run.CapacityWait{}) {
+		return nil
+	}
+
+	on, err := feature.CapacityWaits.IsOn(tx)
+	if !on {
+		return err
+	}
+
+	wait.ShareMS = (wait.UpstreamMS + timeoutMS) / run.WaitShare
+	from.CapacityWait = wait
+	return from.Save(tx, st.Keys)
 }

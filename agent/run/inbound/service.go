@@ -81,6 +81,8 @@ type Inbound struct {
 	// RemainingMS is how much time the origin still gives the run.
 	RemainingMS int64 `json:"remaining_ms"`
 	run.TimeLimit
+	// CapacityWaitMS is how long the run has waited for capacity before it was sent.
+	CapacityWaitMS int64 `json:"capacity_wait_ms,omitempty"`
 	// MaxRuns is the grant's limit on concurrent runs; nil means no limit.
 	MaxRuns *int64 `json:"max_runs,omitempty"`
 	// Terms are those that the origin has accepted when the run arrives, and those of the offer,

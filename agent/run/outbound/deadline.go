@@ -56,6 +56,19 @@ func readDeadlineRule(r storage.Reader, st *state.State, f *run.Forwarding) (rul
 	return rule, nil
 }
 
+// upstreamWait returns Forward.UpstreamWait.
+func upstreamWait(r storage.Reader, st *state.State) (time.Duration, error) {
+	if !st.Remote.FromPeer() {
+		return 0, nil
+	}
+
+	in, err := state.ReadInbound(r, st.Keys)
+	if err != nil {
+		return 0, err
+	}
+	return time.Duration(in.CapacityWait.UpstreamMS) * time.Millisecond, nil
+}
+
 // inheritsDefault reports whether a child of this organisation's own run has what is left of the
 // platform's default timeout.
 func inheritsDefault(r storage.Reader, st *state.State) (_ bool, err error) {

@@ -97,6 +97,8 @@ type Forward struct {
 	CompletedAt time.Time
 	// FollowsVerdicts says that the run is held, and that ReviewTargets applies to it.
 	FollowsVerdicts bool
+	// UpstreamWait is how long a partner's run that is offered had waited for capacity before it came here.
+	UpstreamWait time.Duration
 	// Canceled says that a cancel was requested.
 	Canceled bool
 	// TenantDeleted says that the run has ended, and that its tenant is being deleted here.
@@ -180,6 +182,9 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 		}
 		if f.Phase == run.Offered {
 			if f.deadlineRule, err = readDeadlineRule(r, st, fwd); err != nil {
+				return err
+			}
+			if f.UpstreamWait, err = upstreamWait(r, st); err != nil {
 				return err
 			}
 			if f.Turn, err = turnAt(r, st, f.Target()); err != nil {

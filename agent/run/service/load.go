@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
@@ -34,6 +35,8 @@ type Work struct {
 	// no memory with other runs but the SharedNamespaces that the offer has now.
 	PrivateMemory    bool
 	SharedNamespaces []string
+	// TooLate is set for a partner's run that must fail without being begun; see query.TooLate.
+	TooLate bool
 	// FixedSchema is set for a partner's run whose answer must also fit its agent's output schema.
 	FixedSchema bool
 	// Contacts are those of the offer of the partner's run that this one is, or is below.
@@ -144,6 +147,9 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 				return err
 			}
 			w.Terms = in.Terms
+			if w.TooLate, err = query.TooLate(r, st, in, time.Now()); err != nil {
+				return err
+			}
 			if w.Sold, err = s.soldDefinition(r, st, in); err != nil {
 				return err
 			}

@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/queue"
@@ -13,9 +12,6 @@ import (
 )
 
 const (
-	// A run is refused if it is expected to wait for more than 1/waitShare of its timeout. The rest
-	// is for its work, which an overloaded node does slowly too.
-	waitShare = 4
 	// No run is refused until the backlog's oldest has waited for 1/burstShare of the new run's
 	// timeout. The queue moves slowly while a batch arrives, so an earlier estimate would be too high.
 	burstShare = 16
@@ -26,21 +22,17 @@ const (
 	refusalDelay = 500 * time.Millisecond
 )
 
-// backlogAccount returns against whom the queued runs of a party count: a buyer, or "" for the tenant.
-func backlogAccount(party string) string {
-	if strings.HasPrefix(party, budget.Buyer+".") {
-		return party
-	}
-	return ""
-}
+// PeerOutlook returns what awaits a new run that is forwarded to one of the targets.
+type PeerOutlook func(it queue.Item, targets []run.Target) queue.Outlook
 
 // CheckBacklog returns fault.RateLimited if a placed run of the party would wait too long for a
-// worker. complete returns the options that the run would have. Other reasons to refuse the run are
-// left to the command that creates it.
+// worker, here or at a peer. complete returns the options that the run would have. Other reasons to
+// refuse the run are left to the command that creates it.
 func (s *Service) CheckBacklog(
 	ctx context.Context, a *CreateArgs, party budget.Subject, complete func(storage.Reader) (run.RunOptions, error),
 ) error {
-	if a.Forwarding != nil || a.ResumeOf != "" || !s.backlogs.Has(a.TenantID) {
+	item := queue.Item{TenantID: a.TenantID, Priority: queue.Low, Region: a.PolicyContext.Region, Party: party.Key()}
+	if a.ResumeOf != "" || s.outlook(a, item).Waited < minBurst { // at no priority is the wait longer
 		return nil
 	}
 
@@ -53,12 +45,11 @@ func (s *Service) CheckBacklog(
 		return nil
 	}
 
-	priority, _ := queue.ParsePriority(options.Priority)
-	item := queue.Item{TenantID: a.TenantID, Priority: priority, Region: a.PolicyContext.Region, Party: party.Key()}
-	outlook := s.backlogs.Outlook(item)
+	item.Priority, _ = queue.ParsePriority(options.Priority)
+	outlook := s.outlook(a, item)
 
 	timeout := time.Duration(options.TimeoutMS) * time.Millisecond
-	excess := outlook.Expected - timeout/waitShare
+	excess := outlook.Expected - timeout/run.WaitShare
 	if excess <= 0 || outlook.Waited < max(timeout/burstShare, minBurst) {
 		return nil
 	}
@@ -67,6 +58,17 @@ func (s *Service) CheckBacklog(
 		"Too many runs are waiting for a worker: this run would wait for about %d ms, more than a quarter of its "+
 			"timeout of %d ms. Retry later, or set a longer run_options.timeout_ms.", outlook.Expected.Milliseconds(), options.TimeoutMS).
 		With("limit", run.BacklogLimit).After(min(max(excess, time.Second), time.Minute))
+}
+
+// outlook returns what awaits a new run where it has been placed.
+func (s *Service) outlook(a *CreateArgs, it queue.Item) queue.Outlook {
+	switch {
+	case a.Forwarding == nil:
+		return s.backlogs.Outlook(it)
+	case s.peerOutlook == nil:
+		return queue.Outlook{}
+	}
+	return s.peerOutlook(it, a.Forwarding.Targets)
 }
 
 // checkOwnBacklog is CheckBacklog for a run that a principal of the tenant asks for.

@@ -38,6 +38,8 @@ type Options struct {
 	Rulesets *policy.Engine
 	// Placer, if set, decides where a run goes. Without one, every run stays in this cluster.
 	Placer run.Placer
+	// PeerOutlook may be nil; then no forwarded run is refused for overload.
+	PeerOutlook PeerOutlook
 	// Files, if set, describes the files that messages name. Without it, messages can't name any.
 	Files run.Files
 	// Principals and Peerings, if set, look up rights after a wait. Without them, a run keeps its rights.
@@ -61,23 +63,24 @@ type Checks struct {
 
 // Service creates and changes runs. It is safe for concurrent use.
 type Service struct {
-	store      storage.Store
-	commands   *Commands
-	queries    *query.Service
-	screener   Screener
-	stackID    string
-	org        string
-	region     string
-	session    run.Session
-	policy     Policy
-	rulesets   *policy.Engine
-	placer     run.Placer
-	files      run.Files
-	principals run.Principals
-	peerings   run.Peerings
-	checks     Checks
-	backlogs   *queue.Backlogs
-	log        *zap.Logger
+	store       storage.Store
+	commands    *Commands
+	queries     *query.Service
+	screener    Screener
+	stackID     string
+	org         string
+	region      string
+	session     run.Session
+	policy      Policy
+	rulesets    *policy.Engine
+	placer      run.Placer
+	files       run.Files
+	principals  run.Principals
+	peerings    run.Peerings
+	checks      Checks
+	backlogs    *queue.Backlogs
+	peerOutlook PeerOutlook
+	log         *zap.Logger
 }
 
 // New returns a Service.
@@ -87,7 +90,7 @@ func New(o Options) *Service {
 		stackID: o.StackID, org: o.Organization, region: o.Region, session: o.Session,
 		policy: o.Policy, rulesets: o.Rulesets, placer: o.Placer, files: o.Files,
 		principals: o.Principals, peerings: o.Peerings, checks: o.Checks, log: o.Logger,
-		backlogs: queue.WatchBacklogs(o.Store, backlogAccount),
+		backlogs: queue.WatchBacklogs(o.Store, run.BacklogAccount), peerOutlook: o.PeerOutlook,
 	}
 }
 

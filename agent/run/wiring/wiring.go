@@ -81,6 +81,7 @@ type Options struct {
 	FilePolicy  inbound.FilePolicy
 	Rulesets    *policy.Engine
 	Placer      run.Placer
+	PeerOutlook service.PeerOutlook
 	Files       run.Files
 	Principals  run.Principals
 	Peerings    run.Peerings
@@ -133,7 +134,7 @@ func New(o Options) *Parts {
 	p.Service = service.New(service.Options{
 		Store: o.Store, Commands: c.Runs, Queries: p.Query, Screener: screener,
 		StackID: o.StackID, Organization: o.Organization, Region: o.Region, Session: o.Session,
-		Policy: o.Policy, Rulesets: o.Rulesets, Placer: o.Placer, Files: o.Files,
+		Policy: o.Policy, Rulesets: o.Rulesets, Placer: o.Placer, PeerOutlook: o.PeerOutlook, Files: o.Files,
 		Principals: o.Principals, Peerings: o.Peerings, Checks: o.Checks, Logger: log,
 	})
 	p.ToolQueue = toolqueue.New(toolqueue.Options{

@@ -63,6 +63,8 @@ type InboundRecord struct {
 	LimitSources run.LimitSources `json:"limit_sources,omitzero"`
 	// Onward is what a supplier is told about the deadline. Its timeout counts from the run's arrival.
 	Onward run.TimeLimit `json:"onward,omitzero"`
+	// CapacityWait is zero for a run that has not waited for capacity.
+	CapacityWait run.CapacityWait `json:"capacity_wait,omitzero"`
 	// FixedSchema and Contacts are those of the run's offer.
 	FixedSchema bool     `json:"fixed_schema,omitempty"`
 	Contacts    []string `json:"contacts,omitempty"`

@@ -123,11 +123,27 @@ func (st *State) computeBill(r storage.Reader, s *Sale) (bill.Bill, error) {
 		j.TextRule, err = st.textRule(r)
 	}
 
+	waitedLong := false
+	if err == nil && st.Status != run.Completed {
+		waitedLong, err = st.startedLate(r)
+	}
+
 	buyer := s.Causes
+	buyer.Time = buyer.Time && !waitedLong
+	buyer.Wait = buyer.Wait && !waitedLong
 	buyer.Cancel = st.canceledBy(s)
-	buyer.Expired = s.DefaultDeadline && st.canceledAtDeadline()
+	buyer.Expired = (s.DefaultDeadline || waitedLong) && st.canceledAtDeadline()
 	buyer.Cost = buyer.Cost && !st.Remote.ToPeer() // a supplier's limits on cost are about the seller's money
 	return bill.Compute(&j, s.price(), buyer), err
+}
+
+// startedLate reports whether a sold run has waited long for capacity, which makes its deadline the seller's.
+func (st *State) startedLate(r storage.Reader) (bool, error) {
+	in, err := ReadInbound(r, st.Keys)
+	if err != nil {
+		return false, err
+	}
+	return in.CapacityWait.Long(st.StartedMS), nil
 }
 
 // textRule returns how the journal of a peer's run shows that its buyer has received text.
