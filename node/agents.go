@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -74,6 +75,27 @@ func (n *Node) openMemory() {
 	})
 	n.openedMemory.Store(w.memory)
 	n.down.close("memory", w.memory.Close)
+}
+
+// toleratedIndexLag is how long a search index may lag without a warning. Loading documents causes a short lag.
+const toleratedIndexLag = time.Minute
+
+// indexWarnings returns a warning if this node's search index can't be written, or lags.
+func (n *Node) indexWarnings() []string {
+	m := n.openedMemory.Load()
+	if m == nil {
+		return nil
+	}
+
+	switch h := m.IndexHealth(); {
+	case h.Failing > 0:
+		return []string{fmt.Sprintf("%s can't write its search index, so searches there may fail; check its free disk space and its log.",
+			n.dir.id.StackID)}
+	case h.Lag > toleratedIndexLag:
+		return []string{fmt.Sprintf("The search index of %s has lagged for more than a minute, so searches there may wait or fail.",
+			n.dir.id.StackID)}
+	}
+	return nil
 }
 
 func (n *Node) openWebhooks() {

@@ -291,7 +291,7 @@ func (n *Node) status() cluster.Status {
 		DiskFloorBytes: n.w.replica.DiskFloor(), Copies: cluster.Copies(n.w.replica.Followers()),
 		Clock: time.Now().UTC(), WrongClock: n.clockIsWrong(),
 		Warnings: slices.Concat(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings(), n.caWarnings(), n.renewalWarnings(),
-			n.duplicateWarnings()),
+			n.duplicateWarnings(), n.indexWarnings()),
 		Unmet:    n.unmetDependencies(),
 		Postgres: n.postgresReport(),
 		Setup:    n.eligibility.judge.Current(),

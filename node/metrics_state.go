@@ -33,6 +33,10 @@ func (n *Node) gauges() {
 	m.Gauge("disk_free_bytes", "Free space on the store's disk.", func() float64 { return float64(w.replica.DiskFree()) })
 	m.Gauge("disk_floor_bytes", "Free disk space below which this node refuses new work.", func() float64 { return float64(w.replica.DiskFloor()) })
 	m.Gauge("store_size_bytes", "Disk space used by this node's store, including the Raft log.", func() float64 { return float64(w.replica.DiskUsage()) })
+	m.Gauge("search_index_lag_seconds", "Longest time for which a search index has been too far behind to be searched.",
+		func() float64 { return w.memory.IndexHealth().Lag.Seconds() })
+	m.Gauge("search_indexes_failing", "Search indexes that this node can't write.",
+		func() float64 { return float64(w.memory.IndexHealth().Failing) })
 	m.Registry.MustRegister(metric.Read(func(set metric.Set) {
 		for _, backend := range n.backendNames() {
 			set("model_circuits_open", "Open circuit breakers of a model backend and its models.", float64(w.router.OpenCircuits(backend)), "backend", backend)

@@ -39,7 +39,7 @@ type Node struct {
 	runSizes runSizes
 
 	eligibility  eligibilityParts
-	openedMemory atomic.Pointer[memory.Store] // for backendPutAgain
+	openedMemory atomic.Pointer[memory.Store] // for backendPutAgain and indexWarnings
 
 	// Set by Start only, before any callback can run.
 	w          services

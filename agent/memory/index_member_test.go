@@ -153,6 +153,14 @@ func (m *member) wantFound(tb testing.TB, query string, want ...string) {
 	}
 }
 
+func (m *member) wantHealth(tb testing.TB, want index.Health) {
+	tb.Helper()
+	synctest.Wait()
+	if got := m.memory.IndexHealth(); got != want {
+		tb.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 func (m *member) files() (names []string) {
 	entries, _ := os.ReadDir(m.dir)
 	for _, e := range entries {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -440,11 +441,13 @@ func TestIndex_Lags(t *testing.T) {
 		m.start()
 		defer m.stop()
 		wantUnavailable(t, m)
+		m.wantHealth(t, index.Health{Lag: m.limits.Wait})
 
 		time.AfterFunc(time.Second, func() { close(proceed) })
 		if got, err := m.find(t.Context(), "lamp"); err != nil || len(got) != 400 {
 			t.Errorf("got %d results (%v), want 400", len(got), err)
 		}
+		m.wantHealth(t, index.Health{})
 	})
 }
 
@@ -470,6 +473,9 @@ func TestIndex_FullDisk(t *testing.T) {
 			if files := m.files(); len(files) > 0 {
 				t.Errorf("got the files %v, want none", files)
 			}
+			if got := m.memory.IndexHealth(); got.Failing != 1 {
+				t.Errorf("got %+v, want one failing index", got)
+			}
 
 			m.full.Store(false)
 			_ = os.Remove(m.dir)
@@ -478,8 +484,59 @@ func TestIndex_FullDisk(t *testing.T) {
 				t.Errorf("got the files %v, want all values in them", m.files())
 			}
 			m.wantFound(t, "fox7", "fox7")
+			m.wantHealth(t, index.Health{})
 		})
 	}
+}
+
+// Files whose names don't say whose they are must be taken over, and a file under another namespace's
+// name must not stay, because no erasure would find it.
+func TestIndex_FileNames(t *testing.T) {
+	for name, kept := range map[string]bool{"7.sst": true, fmt.Sprint(int64(1)<<50, ".sst"): false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, nil, 1<<24)
+			m := startMember(t, w)
+			w.fill(t, "n", "lamp", 20)
+			m.wantFound(t, "lamp7", "lamp7")
+			elapse(t, time.Minute)
+			m.stop()
+
+			if err := os.Rename(filepath.Join(m.dir, m.files()[0]), filepath.Join(m.dir, name)); err != nil {
+				t.Fatal(err)
+			}
+			m.full.Store(true)
+			m.start()
+			defer m.stop()
+
+			m.wantFound(t, "lamp7", "lamp7")
+			synctest.Wait()
+			if m.filesHave(t, "lamp7") != kept || slices.Contains(m.files(), name) {
+				t.Errorf("%s: got the files %v, want that it is kept under a new name: %t", name, m.files(), kept)
+			}
+		})
+	}
+}
+
+// After a start, a search doesn't wait for the files of other namespaces. Opening a named pipe blocks.
+func TestIndex_OpensOwnFiles(t *testing.T) {
+	w := newWorld(t, nil, 1<<24)
+	w.fill(t, "n", "lamp", 20)
+	m := &member{Store: w.store, dir: t.TempDir(), limits: index.DefaultLimits()}
+	m.limits.Wait = time.Minute
+
+	pipe := filepath.Join(m.dir, fmt.Sprint(int64(1)<<50, ".sst"))
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.start()
+	defer m.stop()
+	m.wantFound(t, "lamp7", "lamp7")
+
+	writer, err := os.OpenFile(pipe, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	writer.Close()
 }
 
 // A search that hangs, wherever it reads, holds up neither other searches nor the indexing.

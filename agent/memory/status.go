@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/memory/internal/index"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -66,3 +67,6 @@ func (s *Store) Status(ctx context.Context, r storage.Read, tenantID, namespace 
 	})
 	return st, index, err
 }
+
+// IndexHealth describes the search indexes of this member.
+func (s *Store) IndexHealth() index.Health { return s.indexes.Health() }

@@ -2,6 +2,7 @@ package nodetest_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -74,6 +75,23 @@ func serveKeyedModel(t *testing.T) client.BackendPut {
 	t.Cleanup(server.Close)
 
 	return client.BackendPut{Kind: "openai", URL: server.URL + "/v1", Key: new("secret")}
+}
+
+// TestStatus_SearchIndex puts a file in the place of the index's directory, so that each write fails.
+func TestStatus_SearchIndex(t *testing.T) {
+	t.Parallel()
+	var indexDir string
+	n := nodetest.New(t, 1, func(o *node.Options) { indexDir = filepath.Join(o.DataDir, "search") }).Node(0)
+	if err := os.WriteFile(indexDir, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	note := fmt.Appendf(nil, "%q", strings.Repeat("lamp ", 4000))
+	result(n.Client().PutMemory(t.Context(), "notes", "note", note, nil))(t)
+	search := client.Request{Method: http.MethodPost, Path: "/v1/memory/notes:search", Body: json.RawMessage(`{"query":"lamp"}`)}
+	result(n.Client().Do(t.Context(), search))(t)
+
+	awaitWarning(t, n, n.Name+" can't write its search index")
 }
 
 // TestStatus_WrongSealKey gives another seal key to one of two members, and then to both.

@@ -155,7 +155,7 @@ type Status struct {
 	// Followers are the members that keep up with this one as the leader, by stack id, each with the
 	// problem that it last reported or "".
 	Followers map[string]string `json:"followers,omitempty"`
-	// Warnings concern the whole cluster, but only this member knows of them: the leader's stalled tasks.
+	// Warnings concern the whole cluster, but only this member knows of them, such as the leader's stalled tasks.
 	Warnings []string `json:"warnings,omitempty"`
 	// Postgres is nil if the member has no database.
 	Postgres *feed.Report `json:"postgres,omitempty"`

@@ -60,6 +60,8 @@ func TestMetrics(t *testing.T) {
 		{"agentos_disk_free_bytes", 1, 1e18},
 		{"agentos_disk_floor_bytes", 1, 1e12},
 		{"agentos_store_size_bytes", 1, 1e9},
+		{"agentos_search_index_lag_seconds", 0, 0},
+		{"agentos_search_indexes_failing", 0, 0},
 		{"agentos_budgets_exhausted", 1, 1},
 		{`agentos_tenant_quota_used_ratio{quota="max_tokens",` + label + `}`, 0.95, 1},
 		{`agentos_tenant_active_runs{` + label + `}`, 0, 0},

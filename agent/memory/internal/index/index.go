@@ -25,7 +25,8 @@ type index struct {
 
 	pending      map[string]change
 	pendingBytes int
-	changes      uint64 // counts the calls of note
+	changes      uint64    // counts the calls of note
+	behindSince  time.Time // since when too much is pending for a search; zero if it isn't
 
 	flushAt time.Time            // when the pending records are indexed
 	delayed int                  // pendingBytes, when flushAt was last put off
@@ -72,6 +73,10 @@ func (x *index) note(key string, size int) {
 	loading := x.pendingBytes-x.delayed > limits.Recent
 	if loading && x.pendingBytes < limits.Segment/mergeFactor {
 		x.delayFlush()
+	}
+
+	if x.pendingBytes > limits.Behind && x.behindSince.IsZero() {
+		x.behindSince = time.Now()
 	}
 }
 
@@ -126,6 +131,10 @@ func (x *index) replace(segments []*fulltext.Segment) (obsolete []string) {
 
 // endStep records the result of a step, and wakes the searches.
 func (x *index) endStep(err error) {
+	if x.compared && x.pendingBytes <= x.set.o.Limits.Behind {
+		x.behindSince = time.Time{}
+	}
+
 	x.err = err
 	close(x.stepped)
 	x.stepped = make(chan struct{})

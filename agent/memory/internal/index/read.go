@@ -36,10 +36,6 @@ func (s *Set) Read(ctx context.Context, r Request, read ReadFunc) error {
 	}
 
 	q := search{set: s, terms: r.Terms, allowed: s.o.Limits.Recent, deadline: time.Now().Add(s.o.Limits.Wait)}
-	if err := q.wait(ctx, s.loaded); err != nil {
-		return err
-	}
-
 	q.begin(r.Prefixes)
 	defer q.end()
 

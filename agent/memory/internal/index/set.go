@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,7 +53,7 @@ type Set struct {
 	o        Options
 	dir      *table.Dir
 	lastFile atomic.Uint64
-	loaded   chan struct{} // closed once the files of earlier processes are known
+	listed   chan struct{} // closed once the names of the files of earlier processes are known
 	jumped   chan struct{} // capacity 1
 
 	// Each has capacity 1, and is held for one step. So indexing takes one core, and a second one only
@@ -66,10 +65,11 @@ type Set struct {
 	wg      sync.WaitGroup
 	start   func(work func(context.Context)) // mu must be held
 
-	mu      sync.Mutex // never held while the store or a file is read, or text is analyzed
-	closed  bool
-	indexes map[string]*index
-	written map[string]int // recent bytes under prefixes without an index
+	mu       sync.Mutex // never held while the store or a file is read, or text is analyzed
+	closed   bool
+	indexes  map[string]*index
+	unopened map[uint64]*fileGroup // of earlier processes
+	written  map[string]int        // recent bytes under prefixes without an index
 }
 
 // Open returns a Set, which must be closed.
@@ -77,7 +77,7 @@ func Open(o Options) *Set {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Set{
 		o: o, dir: table.NewDir(o.Dir), cancel: cancel,
-		loaded: make(chan struct{}), jumped: make(chan struct{}, 1),
+		listed: make(chan struct{}), jumped: make(chan struct{}, 1),
 		backgroundTurn: make(chan struct{}, 1), awaitedTurn: make(chan struct{}, 1),
 		indexes: map[string]*index{}, written: map[string]int{},
 	}
@@ -89,7 +89,9 @@ func Open(o Options) *Set {
 
 	s.unwatch = o.Store.Watch(o.Watch, s)
 	s.wg.Go(func() {
-		s.load(ctx)
+		for _, group := range s.list(ctx) {
+			s.open(ctx, group)
+		}
 		s.discover(ctx)
 	})
 
@@ -109,63 +111,6 @@ func (s *Set) Close() {
 	s.mu.Unlock()
 
 	s.wg.Wait()
-}
-
-// fileSuffix follows the number of a file.
-const fileSuffix = ".sst"
-
-func (s *Set) newFileName() string { return strconv.FormatUint(s.lastFile.Add(1), 10) + fileSuffix }
-
-// load takes over the files of earlier processes, and removes those that it can't read.
-func (s *Set) load(ctx context.Context) {
-	defer close(s.loaded)
-
-	names, err := s.dir.List()
-	if err != nil {
-		s.o.Logger.Warn("failed to list the files of the search index", zap.Error(err))
-	}
-
-	// The newest first: if two files have a document, the older one was about to be removed.
-	var numbers []uint64
-	for _, name := range names {
-		digits, ours := strings.CutSuffix(name, fileSuffix)
-		if number, err := strconv.ParseUint(digits, 10, 63); ours && err == nil {
-			numbers = append(numbers, number)
-			s.lastFile.Store(max(s.lastFile.Load(), number))
-		}
-	}
-	slices.Sort(numbers)
-
-	byPrefix := map[string][]*fulltext.Segment{}
-	for _, number := range slices.Backward(numbers) {
-		if ctx.Err() != nil {
-			return
-		}
-
-		name := strconv.FormatUint(number, 10) + fileSuffix
-		segment, err := fulltext.Load(s.dir, name)
-		if err != nil {
-			s.o.Logger.Info("a file of the search index is not usable, and is built again", zap.Error(err))
-			s.remove(name)
-			continue
-		}
-		byPrefix[segment.Label] = append(byPrefix[segment.Label], segment)
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	for prefix, segments := range byPrefix {
-		x := s.indexOf(prefix)
-		x.segments = segments
-		x.schedule()
-	}
-}
-
-func (s *Set) remove(name string) {
-	if err := s.dir.Remove(name); err != nil {
-		s.o.Logger.Error("failed to remove a file of the search index", zap.Error(err))
-	}
 }
 
 // indexOf returns the index of a prefix, which may be new. s.mu must be held.

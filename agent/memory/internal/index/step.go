@@ -215,7 +215,7 @@ func (p *step) write(ctx context.Context) (done []string, added *fulltext.Segmen
 		return keys[:n], nil, err
 	}
 
-	added, err = builder.Write(s.dir, s.newFileName(), p.index.prefix)
+	added, err = builder.Write(s.dir, s.newFileName(p.index.prefix), p.index.prefix)
 
 	return keys[:n], added, err
 }

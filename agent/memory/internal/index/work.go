@@ -21,7 +21,7 @@ const mergeFactor = 4
 // work takes the steps of an index, and ends when none is left. An index has at most one worker.
 func (x *index) work(ctx context.Context) {
 	s := x.set
-	<-s.loaded
+	s.open(ctx, groupOf(x.prefix))
 
 	for ctx.Err() == nil {
 		s.mu.Lock()

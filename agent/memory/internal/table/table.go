@@ -51,6 +51,11 @@ func (d *Dir) Remove(name string) error {
 	return err
 }
 
+// Rename gives a file another name.
+func (d *Dir) Rename(from, to string) error {
+	return d.fs.Rename(d.fs.PathJoin(d.path, from), d.fs.PathJoin(d.path, to))
+}
+
 // Write creates a table of rows, whose keys must ascend. It leaves no file if it fails.
 func (d *Dir) Write(name string, rows iter.Seq2[[]byte, []byte]) error {
 	if err := d.fs.MkdirAll(d.path, 0o700); err != nil {
