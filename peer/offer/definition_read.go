@@ -77,11 +77,10 @@ func readGrant(r storage.Reader, p *registry.Peering, tenantID, partnerID string
 		s.exists = true
 	}
 
-	offers, err := registry.ListOffers(r, p.ID)
-	if err != nil {
+	var err error
+	if s.offers, err = registry.GrantOffers(r, p.ID, &s.grant); err != nil {
 		return nil, err
 	}
-	s.offers = slices.DeleteFunc(offers, func(o registry.Offer) bool { return !o.Under(&s.grant) })
 	slices.SortFunc(s.offers, func(a, b registry.Offer) int { return strings.Compare(a.AgentID, b.AgentID) })
 
 	s.set, err = s.grant.ManagedBy(r, p.ID)

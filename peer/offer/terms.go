@@ -66,12 +66,12 @@ func (c *Commands) checkRunLimit(tx storage.Tx, p *registry.Peering, g *registry
 		return nil
 	}
 
-	offers, err := registry.ListOffers(tx, p.ID)
+	offers, err := registry.GrantOffers(tx, p.ID, g)
 	if err != nil {
 		return err
 	}
 	for _, o := range offers {
-		if !o.Under(g) || !g.Allows(o.AgentID) {
+		if !g.Allows(o.AgentID) {
 			continue
 		}
 		offered, err := c.agents.Agent(tx, o.TenantID, o.AgentID)

@@ -224,9 +224,9 @@ func (w *grantWriter) putOffers() error {
 		}
 	}
 
-	all, err := registry.ListOffers(w.tx, w.former.peering.ID)
+	tooMany, err := registry.ExceedsMaxOffers(w.tx, w.former.peering.ID)
 	switch {
-	case err != nil || len(all) <= registry.MaxOffers:
+	case err != nil || !tooMany:
 		return err
 	case w.partial:
 		return fault.New(fault.Conflict, "%s", fault.Of(errTooManyOffers()).Message)

@@ -68,18 +68,22 @@ func deleteOffers(tx storage.Tx, by tenancy.By, peeringID string) error {
 // protectOffers refuses exports that newly give away an agent which is offered at a price or with a
 // withheld journal.
 func (p *Peering) protectOffers(r storage.Reader, exports []Grant) error {
-	own, err := ListOffers(r, p.ID)
-	if err != nil {
-		return err
-	}
-
 	for i := range exports {
 		g := &exports[i]
 		former, _ := p.Export(g.TenantID)
+		if g.equalAccess(&former) {
+			continue
+		}
+
+		own, err := GrantOffers(r, p.ID, g)
+		if err != nil {
+			return err
+		}
+
 		couldRun := former.LocalTenantID == g.LocalTenantID && former.MissingScope() == ""
 		becomesFree := func(agentID string) bool {
 			ranBefore := couldRun && former.Allows(agentID)
-			hasOffer := func(o Offer) bool { return o.AgentID == agentID && o.Under(g) }
+			hasOffer := func(o Offer) bool { return o.AgentID == agentID }
 			return g.Allows(agentID) && !ranBefore && !slices.ContainsFunc(own, hasOffer)
 		}
 
@@ -103,6 +107,12 @@ func (p *Peering) protectOffers(r storage.Reader, exports []Grant) error {
 	return nil
 }
 
+// equalAccess reports whether two grants have the same local tenant, scopes and agents.
+func (g *Grant) equalAccess(other *Grant) bool {
+	sameAgents := (g.Agents == nil) == (other.Agents == nil) && slices.Equal(g.Agents, other.Agents)
+	return g.LocalTenantID == other.LocalTenantID && slices.Equal(g.Scopes, other.Scopes) && sameAgents
+}
+
 func errGivesAway(p *Peering, g *Grant, o *Offer) *fault.Error {
 	return fault.New(fault.Conflict,
 		"Cannot save the grant: tenant %s could run agent %s for free, bypassing the terms of your offer to %s. Remove "+
@@ -120,11 +130,12 @@ func GrantsWithoutOffer(r storage.Reader, tenantID, agentID string) (partners []
 			if !p.Live() || g.LocalTenantID != tenantID || !g.Allows(agentID) || g.MissingScope() != "" {
 				continue
 			}
-			o, err := GetOffer(r, p.ID, g, agentID)
+			o := Offer{TenantID: tenantID, AgentID: agentID, PeeringID: p.ID, PartnerTenantID: g.TenantID}
+			stored, err := r.Get(o.key())
 			if err != nil {
 				return nil, err
 			}
-			if o == nil {
+			if stored == nil {
 				partners = append(partners, p.Organization+"/"+g.TenantID)
 			}
 		}

@@ -72,14 +72,12 @@ func (o *Offer) InheritPrivateMemory(r storage.Reader, p *Peering) error {
 		return nil
 	}
 
-	others, err := ListOffers(r, p.ID)
+	others, err := GrantOffers(r, p.ID, &Grant{TenantID: o.PartnerTenantID, LocalTenantID: o.TenantID})
 	if err != nil {
 		return err
 	}
 	for _, other := range others {
-		if other.PartnerTenantID == o.PartnerTenantID && other.TenantID == o.TenantID {
-			o.setMemoryRight(cmp.Or(o.memoryRight(), other.memoryRight()))
-		}
+		o.setMemoryRight(cmp.Or(o.memoryRight(), other.memoryRight()))
 	}
 
 	kept, err := readGrantMemory(r, p.ID)
@@ -188,18 +186,25 @@ func (p *Peering) ChooseScopes(tx storage.Tx, exports []Grant) error {
 
 // updateOffers makes the offers of a peering follow their grants, whose rights are in m.
 func (m grantMemory) updateOffers(tx storage.Tx, before, after *Peering) error {
-	offers, err := ListOffers(tx, before.ID)
+	grantsOf := func(o *Offer) (former, g Grant) {
+		former, _ = before.Export(o.PartnerTenantID)
+		g, _ = after.Export(o.PartnerTenantID)
+		if g.LocalTenantID != o.TenantID {
+			g = Grant{}
+		}
+		return former, g
+	}
+
+	offers, err := selectOffers(tx, before.ID, func(o *Offer) bool {
+		change := compareGrants(grantsOf(o))
+		return change.narrowed || change.memoryChosen
+	})
 	if err != nil {
 		return err
 	}
 
 	for _, o := range offers {
-		former, _ := before.Export(o.PartnerTenantID)
-		g, _ := after.Export(o.PartnerTenantID)
-		if g.LocalTenantID != o.TenantID {
-			g = Grant{}
-		}
-
+		former, g := grantsOf(&o)
 		right := compareGrants(former, g).apply(o.memoryRight())
 		if g.LocalTenantID != "" && m[g.TenantID] == memoryForAllAgents {
 			right = memoryIncluded

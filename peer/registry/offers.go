@@ -139,21 +139,52 @@ func GetOffer(r storage.Reader, peeringID string, g *Grant, agentID string) (*Of
 
 // ListOffers returns the offers of a peering, or of all if peeringID is "", ordered by Position.
 func ListOffers(r storage.Reader, peeringID string) ([]Offer, error) {
+	return selectOffers(r, peeringID, func(*Offer) bool { return true })
+}
+
+// GrantOffers returns the offers that are Under a grant of a peering, ordered by Position.
+func GrantOffers(r storage.Reader, peeringID string, g *Grant) ([]Offer, error) {
+	return selectOffers(r, peeringID, func(o *Offer) bool { return o.Under(g) })
+}
+
+// ExceedsMaxOffers reports whether a peering has more than MaxOffers.
+func ExceedsMaxOffers(r storage.Reader, peeringID string) (bool, error) {
+	keys, err := offerKeys(r, peeringID, func(*Offer) bool { return true })
+	if err != nil || len(keys) <= MaxOffers {
+		return false, err
+	}
+
+	all, err := ListOffers(r, peeringID) // without those of a tenant that is being deleted
+	return len(all) > MaxOffers, err
+}
+
+// offerKeys returns the keys of the offers that selectOffers reads.
+func offerKeys(r storage.Reader, peeringID string, wanted func(*Offer) bool) (keys []string, err error) {
 	prefix := offerIndex
 	if peeringID != "" {
 		prefix += peeringID + "/"
 	}
-	var keys []string
-	err := r.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+
+	var o Offer
+	err = r.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
 		if parts := strings.Split(key[len(offerIndex):], "/"); len(parts) == 4 {
-			o := Offer{PeeringID: parts[0], PartnerTenantID: parts[1], AgentID: parts[2], TenantID: parts[3]}
-			keys = append(keys, o.key())
+			o = Offer{PeeringID: parts[0], PartnerTenantID: parts[1], AgentID: parts[2], TenantID: parts[3]}
+			if wanted(&o) {
+				keys = append(keys, o.key())
+			}
 		}
 		return true
 	})
+	return keys, err
+}
+
+// selectOffers is ListOffers for some offers, and decodes no others. wanted gets only the fields of Position.
+func selectOffers(r storage.Reader, peeringID string, wanted func(*Offer) bool) ([]Offer, error) {
+	keys, err := offerKeys(r, peeringID, wanted)
 	if err != nil {
 		return nil, err
 	}
+
 	var offers []Offer
 	for _, key := range keys {
 		raw, err := r.Get(key)

@@ -135,9 +135,9 @@ func searchRecords(r storage.Reader, local bool, texts ...string) (found []Peeri
 			!slices.ContainsFunc(quoted, func(text []byte) bool { return bytes.Contains(raw, text) }) {
 			return true
 		}
-		var p Peering
-		if bad = jsonkv.Decode(key, raw, &p); bad == nil {
-			found = append(found, p)
+		var p *Peering
+		if p, bad = jsonkv.DecodeRecentLarge[Peering](key, raw); bad == nil {
+			found = append(found, *p)
 		}
 		return bad == nil
 	})

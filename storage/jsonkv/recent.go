@@ -13,11 +13,13 @@ import (
 const (
 	recentSlots    = 2048
 	maxRecentBytes = 4 << 10
+	// largeSlots is how many larger records DecodeRecentLarge keeps.
+	largeSlots = 8
 )
 
 // recent memoizes a pure function: an entry is used only for the same bytes and the same type. So it
 // needs no invalidation, and all stores of a process can share it.
-var recent [recentSlots]atomic.Pointer[decoded]
+var recent [recentSlots + largeSlots]atomic.Pointer[decoded]
 
 type decoded struct {
 	raw   []byte
@@ -28,11 +30,23 @@ type decoded struct {
 // of an earlier call if it can; the caller may change what it gets. Decoding a T must put no pointer,
 // slice or map into an unexported field, unless that is immutable.
 func DecodeRecent[T any](key string, raw []byte) (*T, error) {
-	v := new(T)
 	if len(raw) > maxRecentBytes {
+		v := new(T)
 		return v, Decode(key, raw, v)
 	}
-	slot := &recent[xxhash.Sum64String(key)%recentSlots]
+	return DecodeRecentLarge[T](key, raw)
+}
+
+// DecodeRecentLarge is DecodeRecent for a kind of record of which a few may be large. It keeps records
+// of any size.
+func DecodeRecentLarge[T any](key string, raw []byte) (*T, error) {
+	hash := xxhash.Sum64String(key)
+	slot := &recent[hash%recentSlots]
+	if len(raw) > maxRecentBytes {
+		slot = &recent[recentSlots+hash%largeSlots]
+	}
+
+	v := new(T)
 	var kept *T
 	if d := slot.Load(); d != nil && bytes.Equal(d.raw, raw) {
 		kept, _ = d.value.(*T)
