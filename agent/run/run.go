@@ -166,6 +166,8 @@ type Run struct {
 	RetriedBy string `json:"retried_by,omitempty"`
 	// Acted says that a call which isn't repeatable has reached its tool, so that a retry may repeat its effect.
 	Acted bool `json:"acted,omitempty"`
+	// ConversationDeleted is set for the turns in a list. It says whether the run's conversation is gone.
+	ConversationDeleted *bool `json:"conversation_deleted,omitempty"`
 	// ConversationName is the id in the request. For a tenant member, ConversationID is derived from it.
 	ConversationName string `json:"-"`
 

@@ -188,6 +188,8 @@ type Run struct {
 	// ResumeOf is the run that this one continues, and ResumedBy the run that continues this one.
 	ResumeOf  string `json:"resume_of,omitempty"`
 	ResumedBy string `json:"resumed_by,omitempty"`
+	// ConversationDeleted is set for the turns in a list. It says whether the run's conversation is gone.
+	ConversationDeleted *bool `json:"conversation_deleted,omitempty"`
 	// Only lists have InputPreview and Buyer, which is an organisation or prg_local/TENANT.
 	InputPreview string `json:"input_preview,omitempty"`
 	Buyer        string `json:"buyer,omitempty"`

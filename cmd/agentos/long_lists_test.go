@@ -10,6 +10,8 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -100,6 +102,25 @@ func TestLongLists(t *testing.T) {
 		if len(parts) != 2*pages*perPage || len(seen) != len(parts) {
 			t.Errorf("%s: got %d items, %d of them different, want %d", format, len(parts), len(seen), 2*pages*perPage)
 		}
+	}
+}
+
+// The list of conversations takes one request for each page of runs.
+func TestLongLists_Conversations(t *testing.T) {
+	t.Parallel()
+	var out watchedOutput
+	requests := 0
+	page := func(n int) string {
+		requests++
+		return fmt.Sprintf(`"runs":[{"run_id":"run_%[1]d","conversation_id":"case-%[1]d","conversation_deleted":false},
+			{"run_id":"run_older","conversation_id":"case-0","conversation_deleted":false},
+			{"run_id":"run_gone","conversation_id":"gone-%[1]d","conversation_deleted":true},{"run_id":"run_alone"}]`, n)
+	}
+
+	code := callPaged(t, &out, 3, page, "conversations", "list", "--all", "--output", "json")
+	got := regexp.MustCompile(`run_\w+"`).FindAllString(strings.ReplaceAll(out.text.String(), "last_run_", ""), -1)
+	if want := []string{`run_0"`, `run_1"`, `run_2"`}; code != 0 || requests != 3 || !slices.Equal(got, want) {
+		t.Errorf("got the exit code %d, %d requests and %v, want 0, 3 and %v", code, requests, got, want)
 	}
 }
 

@@ -77,3 +77,23 @@ func (f *Filter) readConversation(r storage.Reader, tenantID string) (*state.Con
 	}
 	return state.ReadConversation(r, tenantID, conversationID)
 }
+
+// markDeletedConversation sets ConversationDeleted if the run of a list's entry is a turn. A later
+// conversation with the same id doesn't count.
+func markDeletedConversation(r storage.Reader, turn *run.Run, entry string) error {
+	if turn.ConversationID == "" {
+		return nil
+	}
+
+	c, err := state.ReadConversation(r, turn.TenantID, turn.ConversationID)
+	if state.Unreadable(err) { // a damaged conversation must not hide its runs
+		return nil
+	}
+
+	var member []byte
+	if c != nil && err == nil {
+		member, err = r.Get(c.RunsPrefix(turn.TenantID) + entry)
+	}
+	turn.ConversationDeleted = new(member == nil)
+	return err
+}

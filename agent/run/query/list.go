@@ -214,6 +214,9 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 			if f.Status != "" && f.Status != run.StatusWaiting && one.Status != f.Status {
 				continue // it has ended, and its old entry is under its earlier status (unhide)
 			}
+			if err := markDeletedConversation(v, one, entry); err != nil {
+				return err
+			}
 			if one.Output != nil {
 				size += len(one.Output.Text) + len(one.Output.Artifacts)
 			}

@@ -7087,6 +7087,7 @@ components:
         retried_by: {type: string, description: The latest run that was created to do its work again.}
         acted: {type: boolean, description: "A call that isn't repeatable has reached its tool, so a retry may repeat its effect. Lists lack it for runs that were stored without it."}
         resume_of: {type: string, description: The run that it continues.}
+        conversation_deleted: {type: boolean, description: "In lists, for a turn: whether its conversation has been deleted. A later conversation with the same id doesn't count."}
         input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
         buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
         resumed_by: {type: string, description: The run that continues it.}

@@ -165,14 +165,18 @@ func listConversations(
 		if enough && !all {
 			return true, nil
 		}
-		if seen[r.ConversationID] {
+		deleted := r.ConversationDeleted != nil && *r.ConversationDeleted
+		if seen[r.ConversationID] || deleted {
 			continue
 		}
 		seen[r.ConversationID] = true
 
-		f.ConversationID = r.ConversationID
-		last, err := latestTurn(ctx, c, f)
-		if fault.Is(err, fault.NotFound) { // runs keep the id of a deleted conversation
+		last := &r
+		if r.ConversationDeleted == nil { // a node of the previous release doesn't say
+			f.ConversationID = r.ConversationID
+			last, err = latestTurn(ctx, c, f)
+		}
+		if fault.Is(err, fault.NotFound) {
 			continue
 		}
 		if err == nil {
