@@ -36,19 +36,20 @@ const (
 
 // cell is one organisation's cluster on an in-memory store, without workers.
 type cell struct {
-	name     string
-	store    *mem.Store
-	tenants  *tenancy.Directory
-	catalog  *agent.Catalog
-	runs     *wiring.Parts
-	hub      *event.Hub
-	queue    *queue.Commands
-	commands *forward.Commands
-	executor *forward.Executor
-	origin   origin
-	put      storage.Call[[2]string, struct{}]
-	asked    asked
-	ledger   *fakeLedger
+	forwarder atomic.Pointer[forward.Forwarder] // of the latest node
+	name      string
+	store     *mem.Store
+	tenants   *tenancy.Directory
+	catalog   *agent.Catalog
+	runs      *wiring.Parts
+	hub       *event.Hub
+	queue     *queue.Commands
+	commands  *forward.Commands
+	executor  *forward.Executor
+	origin    origin
+	put       storage.Call[[2]string, struct{}]
+	asked     asked
+	ledger    *fakeLedger
 }
 
 // counted counts the offers that needed a separate command, and lets the first ones fail, as many as faults says.
@@ -164,6 +165,12 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 		Store: c.store, Commands: runCommands, QueueCommands: c.queue, StackID: "stk_" + name + "_1", Organization: name, Region: "r1",
 		Session: &c.asked, Placer: placer, Grace: grace, CheckValue: checkValue, ClusterID: "clu_" + name,
 		Peerings: forward.Grants{}, Rulesets: policy.New(policy.Options{}),
+		PeerOutlook: func(it queue.Item, targets []run.Target) queue.Outlook {
+			if f := c.forwarder.Load(); f != nil {
+				return f.Outlook(it, targets)
+			}
+			return queue.Outlook{}
+		},
 	})
 	c.executor = c.through(c.store)
 	away := new(peers)
@@ -235,6 +242,7 @@ type pair struct {
 	there        *places // globex's
 	now          func() time.Time
 	confirm      func(context.Context, ...string) bool
+	workers      int // of globex; 0 means 100
 }
 
 func newPair(t *testing.T, a toGlobex) *pair {
@@ -265,6 +273,7 @@ func (p *pair) node(t *testing.T, name string) (stop func()) {
 		CheckOutput: p.acme.runs.Outbound.CheckOutput, Files: p.files, Confirm: p.confirm, Limiter: p.limiter,
 	})
 	p.acme.asked.at.Store(sessions)
+	p.acme.forwarder.Store(f)
 	sessions.Start()
 	f.Start()
 	stop = sync.OnceFunc(func() { f.Close(); sessions.Close() })
@@ -277,7 +286,7 @@ func (p *pair) execute(t *testing.T, work func(w *worker)) {
 	t.Helper()
 	began := time.Now()
 	sessions := queue.New(queue.Options{
-		Store: p.globex.store, Commands: p.globex.queue, StackID: "stk_globex_1", Region: "r1", Workers: 100, Boot: func() time.Duration { return time.Since(began) },
+		Store: p.globex.store, Commands: p.globex.queue, StackID: "stk_globex_1", Region: "r1", Workers: cmp.Or(p.workers, 100), Boot: func() time.Duration { return time.Since(began) },
 	})
 	sessions.Start()
 	var all sync.WaitGroup

@@ -16,8 +16,8 @@ import (
 
 const (
 	sellerWorkers  = 2
-	paymentTime    = 5 * time.Second
-	shortTimeoutMS = 20_000
+	paymentTime    = 10 * time.Second
+	shortTimeoutMS = 40_000
 	saleFeeUSD     = 0.25
 	soldAgent      = "agt_pay"
 )
@@ -41,6 +41,7 @@ func (d demand) String() string {
 type sale struct {
 	*bench
 	demand
+	binary        string
 	seller, buyer *harness.Tenant
 
 	payments, refused atomic.Int64
@@ -49,26 +50,48 @@ type sale struct {
 	completedDuringLoad              int
 }
 
-// sellers puts each demand on a seller of its own, all at once. The load lasts for 140 times -seconds.
+// sellers puts each demand on a seller of its own. Idle nodes use CPU time too, so the short timeout and
+// the default one take turns.
 func (b *bench) sellers() {
-	demands := []demand{{"batch", 1, 3_600_000}}
+	b.sellAtOnce(demandsWith(shortTimeoutMS), b.duration(60))
+	b.table.flush(os.Stdout)
+	b.sellAtOnce(append(demandsWith(0), demand{"batch", 1, 3_600_000}), b.duration(120))
+}
+
+func demandsWith(timeoutMS int) (demands []demand) {
 	for _, source := range []string{"buyer", "customer", "children", "schedule"} {
 		for _, times := range []int{1, 2, 10} {
-			demands = append(demands, demand{source, times, 0}, demand{source, times, shortTimeoutMS})
+			demands = append(demands, demand{source, times, timeoutMS})
 		}
 	}
+	return demands
+}
 
+// sellAtOnce applies the demands for a time, and reports the results.
+func (b *bench) sellAtOnce(demands []demand, length time.Duration) {
 	starter := &harness.Starter{}
-	buyers := harness.NewCluster(b.stage, b.binaryOf(""), starter, 1, "--timing=standard")
+	buyers := map[string]*harness.Cluster{} // by source
 	var sales []*sale
+	var all sync.WaitGroup
+
 	for i, d := range demands {
-		s := &sale{bench: b, demand: d}
-		s.open(starter, buyers, fmt.Sprint("seller", i))
+		s := &sale{bench: b, demand: d, binary: b.binaryOf("")}
 		sales = append(sales, s)
+		if buyers[d.source] == nil && d.source != "customer" {
+			buyers[d.source] = harness.NewCluster(b.stage, s.binary, starter, 1, "--timing=standard")
+			defer buyers[d.source].Nodes[0].Kill(b.stage)
+		}
+
+		seller := harness.NewOrganization(b.stage, s.binary, starter, fmt.Sprint("seller", i))
+		defer func() { seller.EachRunning(func(n *harness.Node) { n.Kill(b.stage) }) }()
+		own := buyers[d.source]
+		all.Go(func() { s.open(seller, own) })
+	}
+	all.Wait()
+	if b.stage.Failed() {
+		return
 	}
 
-	length := b.duration(140)
-	var all sync.WaitGroup
 	for _, s := range sales {
 		all.Go(func() {
 			end := time.Now().Add(length + paymentTime)
@@ -91,8 +114,8 @@ func (b *bench) sellers() {
 	}
 }
 
-// open starts the seller, whose tenant has the default plan, and sells its agent.
-func (s *sale) open(starter *harness.Starter, buyers *harness.Cluster, organization string) {
+// open starts the node of the seller c, whose tenant has the default plan, and sells its agent.
+func (s *sale) open(c, buyers *harness.Cluster) {
 	bank := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		s.payments.Add(1)
 		time.Sleep(paymentTime)
@@ -100,8 +123,7 @@ func (s *sale) open(starter *harness.Starter, buyers *harness.Cluster, organizat
 	}))
 	s.stage.Cleanup(bank.Close)
 
-	c := harness.NewOrganization(s.stage, s.binaryOf(""), starter, organization)
-	c.AddNode(s.stage, "stk_"+organization, "--timing=standard", "--tool-networks=127.0.0.1", fmt.Sprint("--workers=", sellerWorkers))
+	c.AddNode(s.stage, "stk_"+c.Organization, "--timing=standard", "--tool-networks=127.0.0.1", fmt.Sprint("--workers=", sellerWorkers))
 	s.seller = harness.NewDefaultTenant(s.stage, c.Admin(s.stage, 0))
 	s.seller.Agent = soldAgent
 	s.seller.Want(s.stage, 201, "PUT", "/v1/tools/tool.pay", harness.JSON(`{"tool":{"kind":"http","config":{"url":%q}}}`, bank.URL))
@@ -118,7 +140,7 @@ func (s *sale) open(starter *harness.Starter, buyers *harness.Cluster, organizat
 		harness.JSON(`{"token":%q,"expect_fingerprint":%q}`, invited.Str("token"), invited.Str("peering.fingerprints.ours")))
 	s.cli(c, c.AdminKey(s.stage), "offers", "put", soldAgent, "--tenant", s.seller.ID, "--to", "acme/"+s.buyer.ID,
 		"--per-run", fmt.Sprint(saleFeeUSD))
-	s.cli(buyers, s.buyer.Key, "offers", "use", organization+"/"+soldAgent)
+	s.cli(buyers, s.buyer.Key, "offers", "use", c.Organization+"/"+soldAgent)
 
 	s.buyer.Want(s.stage, 201, "PUT", "/v1/tools/tool.buy", harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":%q}}}`, soldAgent))
 	s.buyer.Want(s.stage, 201, "PUT", "/v1/agents/agt_parent", `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.buy"]}}`)
@@ -132,7 +154,7 @@ func (s *sale) cli(at *harness.Cluster, key string, args ...string) {
 	s.check(os.WriteFile(filepath.Join(dir, "key"), []byte(key), 0o600))
 
 	env := []string{"AGENTOS_API_URL=" + at.Nodes[0].URL(), "AGENTOS_KEY_FILE=key"}
-	out := harness.Command(s.stage, time.Minute, dir, env, append([]string{s.binaryOf("")}, args...)...)
+	out := harness.Command(s.stage, time.Minute, dir, env, append([]string{s.binary}, args...)...)
 	if out.Code != 0 {
 		s.stage.Fatalf("agentos %v: %+v", args, out)
 	}
@@ -194,7 +216,7 @@ type boughtRun struct {
 // at an idle seller.
 func (s *sale) settle(loadEnd time.Time) {
 	for _, status := range []string{"queued", "running"} {
-		ended := harness.Poll(10*time.Minute, time.Second, func() bool {
+		ended := harness.Poll(10*time.Minute, 5*time.Second, func() bool {
 			return s.buyer.Want(s.stage, 200, "GET", "/v1/runs?limit=1&status="+status, nil).At("runs.0") == nil
 		})
 		if !ended {

@@ -3594,6 +3594,7 @@ components:
         separate_memory: {type: boolean, default: false, description: "The brokered run may use memory that is separate for its first origin, and search named namespaces, without memory scopes in the token."}
         conversation: {type: object, nullable: true, additionalProperties: true, description: "Set if the run is a turn of a conversation. Its `earlier_run_ids` are up to 8 previous turns that the receiver has had, the latest first."}
         resume_of: {type: string, description: The ended run at the receiver that this one continues.}
+        capacity_wait_ms: {type: integer, format: int64, minimum: 0, default: 0, description: "How long the run has waited so far because its targets had no room. After a long wait, the receiver may not start the run, and its timeout earns no fee."}
         backlog_exempt: {type: boolean, default: false, description: "The run is a child run, a resume, or the run of a schedule or a trigger. The receiver doesn't refuse it for overload."}
         check_approvals: {type: boolean, nullable: true, description: "`true`: `tooling` was written for this run, which is refused if an entry can have no effect."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
