@@ -17,8 +17,6 @@ import (
 
 // TestOverload_Fees checks who pays for a timeout at a seller with one worker, and that the ledger of
 // the latest release agrees.
-//
-// Requirements: P8, P11.
 func TestOverload_Fees(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
