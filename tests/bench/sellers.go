@@ -127,7 +127,13 @@ func (s *sale) open(c, buyers *harness.Cluster) {
 	s.seller = harness.NewDefaultTenant(s.stage, c.Admin(s.stage, 0))
 	s.seller.Agent = soldAgent
 	s.seller.Want(s.stage, 201, "PUT", "/v1/tools/tool.pay", harness.JSON(`{"tool":{"kind":"http","config":{"url":%q}}}`, bank.URL))
-	s.seller.Want(s.stage, 201, "PUT", "/v1/agents/"+soldAgent, `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.pay"]}}`)
+
+	defaults := "{}"
+	if s.source == "batch" { // an offered agent's own timeout limits the buyer's
+		defaults = fmt.Sprintf(`{"timeout_ms":%d}`, s.timeoutMS)
+	}
+	s.seller.Want(s.stage, 201, "PUT", "/v1/agents/"+soldAgent,
+		harness.JSON(`{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.pay"],"run_defaults":%s}}`, defaults))
 
 	if s.source == "customer" {
 		s.buyer = s.seller.Customer(s.stage, "tnt_customer", `"budget":{"max_cost_usd":1000000,"window":"month"}`)
