@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/rule"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/erasure"
 	"github.com/nexixai/agentos/agent/run/reconcile"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -74,6 +76,27 @@ func (n *Node) openMemory() {
 	})
 	n.openedMemory.Store(w.memory)
 	n.down.close("memory", w.memory.Close)
+}
+
+// toleratedIndexLag is how long a search index may lag without a warning. Loading documents causes a short lag.
+const toleratedIndexLag = time.Minute
+
+// indexWarnings returns a warning if this node's search index can't be written, or lags.
+func (n *Node) indexWarnings() []string {
+	m := n.openedMemory.Load()
+	if m == nil {
+		return nil
+	}
+
+	switch h := m.IndexHealth(); {
+	case h.Failing > 0:
+		return []string{fmt.Sprintf("%s can't write its search index, so searches there may fail; check its free disk space and its log.",
+			n.dir.id.StackID)}
+	case h.Lag > toleratedIndexLag:
+		return []string{fmt.Sprintf("The search index of %s has lagged for more than a minute, so searches there may wait or fail.",
+			n.dir.id.StackID)}
+	}
+	return nil
 }
 
 func (n *Node) openWebhooks() {
@@ -254,6 +277,7 @@ func (n *Node) openRuns() {
 		Policy:        w.gateway,
 		Rulesets:      w.policy,
 		Placer:        w.placer,
+		PeerOutlook:   n.peerOutlook,
 		Files:         file.AnyType{Service: w.files},
 		FilePolicy:    w.gateway,
 		Repeatable:    n.repeatable,
@@ -348,6 +372,11 @@ func (n *Node) openLoop() {
 		Clock:     w.running,
 		Time:      w.clock.Time,
 	})
+}
+
+// peerOutlook asks the forwarder, which is opened after the services of runs.
+func (n *Node) peerOutlook(it queue.Item, targets []run.Target) queue.Outlook {
+	return n.w.forwarder.Outlook(it, targets)
 }
 
 func (n *Node) openForwarding() {

@@ -107,6 +107,8 @@ func (b *bench) onRequest() []measure {
 		{"aged", b.aged, false},
 		{"overload", b.overload, false},
 		{"neighbours", b.neighbours, false},
+
+		{"sellers", b.sellers, false},
 		{"elections", b.electionsUnderLoad, false},
 		{"elections-link", b.electionsOnSlowLink, false},
 	}
