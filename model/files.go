@@ -62,6 +62,12 @@ type Files interface {
 	Load(ctx context.Context, tenantID, fileID string) ([]byte, error)
 }
 
+// OfficeReader is implemented by Files that can read the Office files which come with a request.
+type OfficeReader interface {
+	// AsText returns an inline DOCX, XLSX or PPTX file as a text, and any other file as it is.
+	AsText(ctx context.Context, tenantID string, f File) (File, error)
+}
+
 // Limits of the files that one call has. What belongs to earlier messages is left out beyond them; a new message must not exceed them.
 const (
 	MaxFiles = 20
@@ -133,10 +139,13 @@ func (r *ChatRequest) UsesUploads() bool {
 
 // describeFile returns the description of f.
 func (g *Gateway) describeFile(ctx context.Context, tenantID string, f File) (File, error) {
-	if f.Inline() {
-		return f, nil
+	if !f.Inline() {
+		return g.o.Files.Describe(ctx, tenantID, f.ID)
 	}
-	return g.o.Files.Describe(ctx, tenantID, f.ID)
+	if office, reads := g.o.Files.(OfficeReader); reads {
+		return office.AsText(ctx, tenantID, f)
+	}
+	return f, nil
 }
 
 // loadFile returns the content of f.
@@ -182,7 +191,7 @@ func (g *Gateway) describe(
 			kept, stays[i] = append(kept, known), true
 			continue
 		}
-		contents[len(texts)] = f
+		contents[len(texts)] = known
 		texts = append(texts, fmt.Sprintf("The file %q:\n\n", known.Name))
 	}
 	m.Files = kept

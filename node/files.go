@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/bucket"
+	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/peer/registry"
@@ -24,8 +25,15 @@ func (n *Node) openFiles() {
 	}
 	w.bucket = bucket.New(o)
 	n.down.close("file bucket", w.bucket.Close)
-	w.files = file.New(file.Options{Store: w.store, Commands: w.commands.file, Bucket: w.bucket, Logger: log})
+	w.files = file.New(file.Options{
+		Store: w.store, Commands: w.commands.file, Bucket: w.bucket, ReadDocument: n.readDocument, Logger: log,
+	})
 	w.metrics.Registry.MustRegister(metric.Read(n.bucketMetrics()))
+}
+
+// readDocument returns the text of an attached document.
+func (n *Node) readDocument(ctx context.Context, name string, content []byte) (string, error) {
+	return document.Text(ctx, name, content, document.Options{Upload: true, CellFormats: n.o.CellFormats})
 }
 
 // bucketMetrics returns the leader's collector. It reads a record for each deleted file, so it reuses

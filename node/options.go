@@ -121,7 +121,7 @@ type Options struct {
 	Providers []model.Provider
 	ToolKinds map[string]tool.Kind
 
-	// CellFormats is cellformat.New, which lets the console read XLSX files. A program that leaves it
+	// CellFormats is cellformat.New, which lets the node read XLSX files. A program that leaves it
 	// nil doesn't link the library for them. It can't be configured.
 	CellFormats document.CellFormats
 

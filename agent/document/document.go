@@ -57,10 +57,15 @@ type Options struct {
 
 // Split converts a file into passages. An error tells the file's owner why it can't be loaded.
 func Split(ctx context.Context, name string, content []byte, o Options) (Document, error) {
+	return convert(ctx, name, content, o, false)
+}
+
+// convert is Split. With whole, each section is one passage.
+func convert(ctx context.Context, name string, content []byte, o Options, whole bool) (Document, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the conversion must take at most %v", timeout))
 	defer cancel()
 
-	s := passage.New(passage.Options{Name: path.Base(name), Upload: o.Upload, Done: ctx.Done()})
+	s := passage.New(passage.Options{Name: path.Base(name), Upload: o.Upload, Whole: whole, Done: ctx.Done()})
 	c := conversion{s: s}
 	err := c.read(ctx, content, o)
 	passages := s.Finish()

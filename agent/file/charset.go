@@ -72,11 +72,15 @@ func (i *inspector) describe(f *File) error {
 }
 
 // TextType returns the media type that declares a file as a text in a charset, or "" if that is unknown.
+// An Office file keeps its type, because one charset is given for all files of a form or a command.
 func TextType(name, charset string) string {
 	if textfile.Name(charset) == "" {
 		return ""
 	}
 	mediaType := typeOf("", name)
+	if IsOffice(mediaType) {
+		return mediaType
+	}
 	if !IsText(mediaType) {
 		mediaType = plainText
 	}

@@ -86,7 +86,7 @@ func (in Inline) FromBytes(content []byte) (model.File, error) {
 		return model.File{}, fault.Invalid(in.Field, "%s has type %s; an image must be PNG, JPEG, GIF or WebP.",
 			in.Field, f.MediaType)
 	}
-	if err := CheckReadable(in.Field, in.Field, f.MediaType); err != nil {
+	if err := CheckReadable(in.Field, in.Field, f.MediaType); err != nil && !IsOffice(f.MediaType) {
 		return model.File{}, err
 	}
 	if IsText(f.MediaType) {
@@ -106,12 +106,14 @@ func Reference(field, fileID string) (model.File, error) {
 	return model.File{ID: fileID}, nil
 }
 
-// CheckReadable returns an error unless models take files of this media type.
+// CheckReadable returns an error unless models take files of this media type. They take an Office file
+// only as the text that Service.Text returns.
 func CheckReadable(field, name, mediaType string) error {
 	if IsImage(mediaType) || IsPDF(mediaType) || IsText(mediaType) {
 		return nil
 	}
-	return fault.Invalid(field, "%s has the unsupported type %s; convert it to an image, a PDF or text.", name, mediaType)
+	return fault.Invalid(field, "%s has the unsupported type %s; convert it to an image, PDF, DOCX, XLSX, PPTX or text.",
+		name, mediaType)
 }
 
 // inlineName returns the client's name for a file, or a generic one if that is missing or unusable.
@@ -125,5 +127,5 @@ func inlineName(name, mediaType string) string {
 	case IsPDF(mediaType):
 		return "document.pdf"
 	}
-	return "document.txt"
+	return "document" + cmp.Or(officeExtension(mediaType), ".txt")
 }

@@ -136,14 +136,15 @@ func typeOf(declared, name string) string {
 
 // extensions returns the types of files by the ends of their names. The table of the operating system differs between nodes.
 func extensions() map[string]string {
-	const office, openDocument = "application/vnd.openxmlformats-officedocument.", "application/vnd.oasis.opendocument."
+	const openDocument = "application/vnd.oasis.opendocument."
 	return map[string]string{
 		"txt": plainText, "log": plainText, "md": "text/markdown", "csv": "text/csv", "tsv": "text/tab-separated-values", "html": "text/html",
 		"htm": "text/html", "xml": "application/xml", "json": "application/json", "jsonl": "application/jsonl", "yaml": "application/yaml",
 		"yml": "application/yaml", "svg": "image/svg+xml",
+		"docx": officeTypes + "wordprocessingml.document", "xlsx": officeTypes + "spreadsheetml.sheet",
+		"pptx": officeTypes + "presentationml.presentation",
 		// Only outside agents take these.
-		"docx": office + "wordprocessingml.document", "xlsx": office + "spreadsheetml.sheet",
-		"pptx": office + "presentationml.presentation", "doc": "application/msword", "xls": "application/vnd.ms-excel",
+		"doc": "application/msword", "xls": "application/vnd.ms-excel",
 		"odt": openDocument + "text", "ods": openDocument + "spreadsheet", "zip": "application/zip",
 		"mp3": "audio/mpeg", "wav": "audio/wav", "mp4": "video/mp4", "tif": "image/tiff", "tiff": "image/tiff",
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -26,7 +26,9 @@ type Options struct {
 	Commands *Commands
 	// Bucket is required if the store may have the settings of one.
 	Bucket *bucket.Service
-	Logger *zap.Logger
+	// ReadDocument returns the text of an Office file. Without it, models take no such files.
+	ReadDocument func(ctx context.Context, name string, content []byte) (string, error)
+	Logger       *zap.Logger
 }
 
 // Service stores and reads files of all tenants. It is safe for concurrent use, and checks no scopes.
@@ -38,6 +40,10 @@ type Service struct {
 	records                    tenancy.Records[stored]
 	log                        *zap.Logger
 	writing                    chan struct{} // has an entry for each piece on its way to the store
+
+	readDocument func(ctx context.Context, name string, content []byte) (string, error)
+	officeTurns  *turns.Queue // a conversion can't pause, so it doesn't share the node's queue
+	officeCache  officeCache
 }
 
 // maxWriting is how many pieces this node sends to the store at a time. The store takes one after another anyway, and other commands wait for
@@ -48,6 +54,8 @@ const maxWriting = 2
 func New(o Options) *Service {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Service{store: o.Store, c: o.Commands, bucket: o.Bucket, log: o.Logger, writing: make(chan struct{}, maxWriting)}
+	s.readDocument = o.ReadDocument
+	s.officeTurns = turns.New(turns.Options{Slots: 1})
 	s.records = tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	s.View = tenancy.NewView(&s.records, shown)
 	return s
@@ -259,53 +267,4 @@ func (s *Service) giveUp(ctx context.Context, f *stored) {
 func (s *Service) Delete(ctx context.Context, by tenancy.Actor, fileID string) (index uint64, err error) {
 	_, index, err = s.c.remove.Do(ctx, s.store, id.New(id.Command), removeArgs{By: by.ForTenant(), ID: fileID})
 	return index, err
-}
-
-var _ model.Files = (*Service)(nil)
-
-// Describe implements model.Files. It refuses a file that no model takes.
-func (s *Service) Describe(ctx context.Context, tenantID, fileID string) (model.File, error) {
-	f, err := AnyType{s}.Describe(ctx, tenantID, fileID)
-	if err != nil {
-		return f, err
-	}
-	return f, CheckReadable("file_id", f.Name, f.MediaType)
-}
-
-// AnyType is a service for those who pass files on, and so also get the types that no model reads.
-type AnyType struct{ *Service }
-
-// Describe implements model.Files.
-func (a AnyType) Describe(ctx context.Context, tenantID, fileID string) (model.File, error) {
-	f, _, err := a.Get(ctx, storage.Read{}, tenantID, fileID)
-	if err != nil {
-		return model.File{}, err
-	}
-	return model.File{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Bytes: f.Bytes}, nil
-}
-
-// touchInterval is how long a file was not used before another use is recorded. Conversations read their files with every call of a model.
-const touchInterval = 24 * time.Hour
-
-// Load implements model.Files. It counts as a use of the file.
-func (s *Service) Load(ctx context.Context, tenantID, fileID string) ([]byte, error) {
-	f, _, err := s.Get(ctx, storage.Read{}, tenantID, fileID)
-	if err != nil {
-		return nil, err
-	}
-	data := make([]byte, 0, f.Bytes)
-	err = s.Content(ctx, f, func(piece []byte) error { data = append(data, piece...); return nil })
-	if err != nil {
-		return nil, err
-	}
-	if time.Until(f.ExpiresAt) < Kept-touchInterval {
-		if _, _, err := s.c.touch.Do(ctx, s.store, "", dropArgs{tenantID, fileID}); err != nil {
-			s.log.Info("failed to update file's last-used time",
-				zap.String("tenant_id", tenantID), zap.String("file_id", fileID), zap.Error(err))
-		}
-	}
-	if IsText(f.MediaType) {
-		return f.text(data), nil
-	}
-	return data, nil
 }

@@ -188,8 +188,8 @@ func evalAppend(tx storage.Tx, a appendArgs) (received int64, err error) {
 }
 
 // Verify compares the bytes of a complete upload with its description, and sets f.Verified. It
-// returns them if the file is a text. It does nothing for an upload that isn't complete, and
-// returns fault.InvalidRequest for one that differs.
+// returns them if the file is a text or an Office file. It does nothing for an upload that isn't
+// complete, and returns fault.InvalidRequest for one that differs.
 func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (text []byte, err error) {
 	look := inspector{declared: f.MediaType, name: f.Name}
 	var u *upload
@@ -198,7 +198,7 @@ func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (tex
 	add := func(piece []byte) {
 		look.add(piece)
 		hash.Write(piece)
-		if IsText(f.MediaType) {
+		if IsText(f.MediaType) || IsOffice(f.MediaType) {
 			text = append(text, piece...)
 		}
 	}

@@ -14,6 +14,8 @@ import (
 type Files interface {
 	ownership.Owners
 	model.Files
+	model.OfficeReader
+	Text(ctx context.Context, tenantID, fileID string) (model.File, error)
 	Create(ctx context.Context, by tenancy.Actor, u file.Upload) (f *file.File, replayed bool, index uint64, err error)
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)
 	Piece(ctx context.Context, tenantID, fileID string, n int, ahead *file.ReadAhead) ([]byte, error)

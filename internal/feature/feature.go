@@ -62,6 +62,12 @@ const CardSecurity Feature = 23
 // RepeatedAnswers covers the record of which question each answer to a call was for.
 const RepeatedAnswers Feature = 23
 
+// OfficeFiles means that models and rulesets get the text of a DOCX, XLSX or PPTX file.
+const OfficeFiles Feature = 23
+
+// WebhookPauses covers the command that pauses or resumes a webhook, and the pause that a put keeps.
+const WebhookPauses Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

@@ -119,6 +119,9 @@ func (s *Service) localizeFiles(ctx context.Context, a *Arrival) error {
 			return err
 		}
 		described[d.ID] = &file.File{Name: d.Name, MediaType: d.MediaType, Bytes: d.Bytes}
+		if file.IsOffice(d.MediaType) { // inspectEach reads its text
+			described[d.ID] = &file.File{Name: d.Name, MediaType: file.OfficeText}
+		}
 		d.ID = localFileID(&a.Origin, a.RunID, d.ID)
 		a.Files = append(a.Files, file.Incoming{Description: d})
 	}
@@ -170,11 +173,19 @@ func (s *Service) inspectEach(ctx context.Context, a *Arrival) error {
 	if err != nil {
 		return err
 	}
+
+	room := model.MaxFileText
 	for i := range a.Files {
 		f := &a.Files[i]
 		text, err := s.files.Verify(ctx, a.Create.TenantID, f)
+		if err == nil && len(text) > 0 && file.IsOffice(f.MediaType) {
+			text, err = s.officeText(ctx, a, f, text)
+		}
 		if err != nil {
 			return err
+		}
+		if room -= len(text); room < 0 {
+			return fault.Invalid(filesField, "The texts of the attached files must total at most %d bytes.", model.MaxFileText)
 		}
 		if rules == nil {
 			continue
@@ -319,4 +330,14 @@ func (in *Inbound) errFileQuota(limit int64) error {
 	return fault.New(fault.QuotaExceeded,
 		"The run's files (%d bytes) would exceed the receiving organisation's file quota of %d bytes.", needed, limit).
 		With("reason", event.FileQuota).With("needed", needed).With("limit", limit)
+}
+
+// officeText returns the text that a model gets of an Office file, or nil if the file is only passed on.
+func (s *Service) officeText(ctx context.Context, a *Arrival, f *file.Incoming, content []byte) ([]byte, error) {
+	if s.runs.TakesAnyFile(ctx, a.Create.TenantID, a.AgentID) {
+		return nil, nil
+	}
+
+	text, err := s.files.AsText(ctx, a.Create.TenantID, model.File{Name: f.Name, MediaType: f.MediaType, Data: content})
+	return text.Data, err
 }

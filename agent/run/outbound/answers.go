@@ -46,16 +46,11 @@ func (s *Service) newAnswers(f *Forward) *Answers {
 func (s *Service) loadTexts(ctx context.Context, f *Forward) ([]string, error) {
 	texts := placeholder.CallersTexts(&f.Input)
 	for _, fileID := range f.Input.FileIDs() {
-		described, err := s.files.Describe(ctx, f.TenantID, fileID)
-
-		var text []byte
-		if err == nil && file.IsText(described.MediaType) {
-			text, err = s.files.Load(ctx, f.TenantID, fileID)
-		}
+		text, err := s.files.Text(ctx, f.TenantID, fileID)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return texts, err
 		}
-		texts = append(texts, string(text))
+		texts = append(texts, string(text.Data))
 	}
 	return texts, nil
 }

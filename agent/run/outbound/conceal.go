@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -101,19 +100,14 @@ func (f *Forward) restoredByModels() (values []policy.Value) {
 }
 
 func (s *Service) collectFile(ctx context.Context, concealer *policy.Concealer, tenantID, fileID string) error {
-	f, _, err := s.files.Get(ctx, storage.Read{}, tenantID, fileID)
+	f, err := s.files.Text(ctx, tenantID, fileID)
 	if err != nil {
 		return err
 	}
 
 	concealer.Keep(concealer.Redact(f.Name))
-	if !file.IsText(f.MediaType) {
-		return nil
-	}
-
-	text, err := s.files.Load(ctx, tenantID, fileID)
-	concealer.Keep(concealer.Redact(string(text)))
-	return err
+	concealer.Keep(concealer.Redact(string(f.Data)))
+	return nil
 }
 
 // concealOutcome replaces the texts of a call's outcome by the placeholders of a run's table, and

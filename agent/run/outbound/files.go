@@ -31,20 +31,23 @@ func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward, sent *run.Inp
 		if err != nil {
 			return nil, err
 		}
-		var text []byte
-		if file.IsText(f.MediaType) {
-			if text, err = s.files.Load(ctx, fwd.TenantID, fileID); err != nil {
+
+		text := model.File{Name: f.Name, MediaType: f.MediaType}
+		isReplaced := file.IsOffice(f.MediaType) && fwd.Redaction != nil // only its text can be redacted
+		if isReplaced || file.IsText(f.MediaType) {
+			if text, err = s.files.Text(ctx, fwd.TenantID, fileID); err != nil {
 				return nil, err
 			}
 		}
-		redacted, err := fwd.RedactFile(model.File{Name: f.Name, MediaType: f.MediaType, Data: text})
+
+		redacted, err := fwd.RedactFile(text)
 		if err != nil {
 			return nil, err
 		}
 		out := OutgoingFile{Description: file.Description{
-			ID: f.ID, Name: redacted.Name, MediaType: f.MediaType, Bytes: f.Bytes, SHA256: f.SHA256,
+			ID: f.ID, Name: redacted.Name, MediaType: text.MediaType, Bytes: f.Bytes, SHA256: f.SHA256,
 		}}
-		if !bytes.Equal(redacted.Data, text) || f.Charset != "" { // the receiver expects UTF-8
+		if isReplaced || !bytes.Equal(redacted.Data, text.Data) || f.Charset != "" { // the receiver expects UTF-8
 			sum := sha256.Sum256(redacted.Data)
 			out.redacted, out.Bytes, out.SHA256 = redacted.Data, int64(len(redacted.Data)), hex.EncodeToString(sum[:])
 		}

@@ -152,9 +152,16 @@ func (s *Screener) screenRun(ctx context.Context, o *outboundRules, f *Forward) 
 	if err := checkSchema(o.redacting, f.Request.OutputSchema); err != nil && !f.Target().Local {
 		return err
 	}
+	for _, fileID := range f.Input.FileIDs() {
+		// A deleted file isn't sent, so there is nothing to check.
+		if err := s.screenFile(ctx, o, f.TenantID, fileID); err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+	}
 	if len(o.blocking) == 0 {
 		return nil
 	}
+
 	c, p := &f.Request.Context, &f.Auth.PolicyContext
 	metadata, err := json.Marshal(c.Metadata)
 	if err != nil {
@@ -171,43 +178,47 @@ func (s *Screener) screenRun(ctx context.Context, o *outboundRules, f *Forward) 
 		}
 	}
 	input := f.withParentValues(f.Request.Input, 0, o.redacting)
-	err = cmp.Or(
+	return cmp.Or(
 		o.check("the input", input.Texts(), input.Documents()...),
 		o.check("an earlier turn of the conversation", earlier),
 		o.check("the run's context", described, metadata),
 		o.check("the output schema", nil, f.Request.OutputSchema),
 	)
-	if err != nil {
-		return err
-	}
-	for _, fileID := range f.Input.FileIDs() {
-		// A deleted file isn't sent, so there is nothing to check.
-		if err := s.screenFile(ctx, o, f.TenantID, fileID); err != nil && !fault.Is(err, fault.NotFound) {
-			return err
-		}
-	}
-	return nil
 }
 
-// screenFile checks a file's name and text. Rules can't read other files, so a ruleset says
-// whether those may pass at all.
+// screenFile checks a file's name and text. Rules can't read other files, so a ruleset says whether
+// those may pass at all. An Office file is such a file too, unless only its redacted text is sent.
 func (s *Screener) screenFile(ctx context.Context, o *outboundRules, tenantID, fileID string) error {
+	if o.empty() {
+		return nil
+	}
 	f, err := s.files.Describe(ctx, tenantID, fileID)
 	if err != nil {
 		return err
 	}
-	if file.IsText(f.MediaType) {
-		if f.Data, err = s.files.Load(ctx, tenantID, fileID); err != nil {
-			return err
-		}
-	} else {
+
+	isReplaced := file.IsOffice(f.MediaType) && o.redacting != nil
+	if !isReplaced && len(o.blocking) == 0 {
+		return nil
+	}
+	if !isReplaced && !file.IsText(f.MediaType) {
 		for _, rules := range o.blocking {
 			if _, err := rules.Files(); err != nil {
 				return err
 			}
 		}
 	}
-	return o.check("the file "+fileID, []string{f.Name, string(f.Data)})
+
+	text, err := s.files.Text(ctx, tenantID, fileID)
+	isUnreadable := fault.Is(err, fault.InvalidRequest)
+	if isUnreadable && isReplaced {
+		return fault.New(fault.PolicyBlocked, "Nothing was sent to the other organisation, because a file can't be redacted. %s",
+			fault.Of(err).Message)
+	}
+	if err != nil && !isUnreadable {
+		return err
+	}
+	return o.check("the file "+fileID, []string{f.Name, string(text.Data)})
 }
 
 // MayOfferAtOnce reports whether no rule applies to a new run, so that it can be offered by the

@@ -36,7 +36,12 @@ func (s *Service) checkFiles(ctx context.Context, a *CreateArgs, in *run.Input) 
 		if a.ResumeOf != "" && fault.Is(err, fault.NotFound) {
 			err = state.ErrNotResumable("files_lost", "its file "+fileID+" has been deleted")
 		}
-		return f, err
+		if err != nil || !file.IsOffice(f.MediaType) || anyType() {
+			return f, err
+		}
+
+		text, err := s.files.Text(ctx, a.TenantID, fileID)
+		return &file.File{Name: text.Name, MediaType: text.MediaType, Bytes: text.Bytes}, err
 	})
 }
 
@@ -142,12 +147,13 @@ func (a *CreateArgs) keptByFiles(err error) error {
 	return &told
 }
 
-// withField adds the field that a file is missing for.
+// withField adds the field of a file that is missing or can't be read.
 func withField(err error, field string) error {
-	if !fault.Is(err, fault.NotFound) {
+	f := fault.Of(err)
+	if f.Code != fault.NotFound && f.Details["field"] != "file_id" {
 		return err
 	}
-	return fault.New(fault.NotFound, "%s", fault.Of(err).Message).With("field", field)
+	return fault.New(f.Code, "%s", f.Message).With("field", field)
 }
 
 // LatestFiles returns the latest files of a conversation that still exist and fit into one input

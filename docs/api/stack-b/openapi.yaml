@@ -1476,7 +1476,7 @@ components:
             type: object
             properties:
               file_id: {type: string, nullable: true, description: "An uploaded file. It needs the scope `runs:read`."}
-              file_data: {type: string, nullable: true, description: "An image, a PDF or a text, as a data URL or in base64."}
+              file_data: {type: string, nullable: true, description: "An image, a PDF, a DOCX, XLSX or PPTX file or a text, as a data URL or in base64."}
               filename: {type: string, nullable: true}
     ChatRequestToolCall:
       type: object

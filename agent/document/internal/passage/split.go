@@ -39,6 +39,7 @@ type Splitter struct {
 	HasMarks bool
 
 	maxElements, maxOutput int
+	whole                  bool // see Options.Whole
 
 	name      string // of the file
 	headings  []heading
@@ -71,6 +72,8 @@ type Options struct {
 	Name string
 	// Upload allows a quarter of the elements and text.
 	Upload bool
+	// Whole leaves each section uncut, so that no value is split and no header repeated.
+	Whole bool
 	// Done ends the conversion when it is closed.
 	Done <-chan struct{}
 }
@@ -82,7 +85,9 @@ func New(o Options) *Splitter {
 		divisor = 4
 	}
 
-	return &Splitter{name: o.Name, done: o.Done, maxElements: maxElements / divisor, maxOutput: maxOutput / divisor}
+	return &Splitter{
+		name: o.Name, whole: o.Whole, done: o.Done, maxElements: maxElements / divisor, maxOutput: maxOutput / divisor,
+	}
 }
 
 // Trial returns an empty splitter with the limits and the deadline of s.
@@ -175,6 +180,11 @@ func (s *Splitter) endSection() {
 		hasStrikes := s.HasMarks && strings.Contains(text[at:min(at+room, len(text))], inline.StrikeOut)
 		if hasStrikes || line.isStruck {
 			room -= len(inline.StrikeOut)
+		}
+
+		if s.whole {
+			before = ""
+			room = len(text)
 		}
 
 		n := breakAt(text[at:], room)

@@ -20,7 +20,8 @@ import (
 // load is one run of a command.
 type load struct {
 	docload.Load
-	charset string
+	charset    string
+	misencoded int // files that were skipped for their encoding
 }
 
 // LoadCommand returns "memory load".
@@ -32,7 +33,8 @@ func LoadCommand(a *cli.App) *cobra.Command {
 		Long: `Split the PDF, DOCX, XLSX, PPTX, mail, HTML, CSV, Markdown and text files in and below DIR into passages of up to 2 KB,
 and store them with their source, title and section. PDF needs pdftotext (poppler-utils). Hidden files are ignored. Files
 that can't be converted, credential files, editors' backups and links that leave DIR are skipped and named. A warning names
-what is left out of a loaded file, such as hidden sheets or attachments.
+what is left out of a loaded file, such as hidden sheets or attachments. If a file is skipped for its encoding, the
+other files are loaded, and the exit code is 1.
 
 Repeat the command after a change: it writes only the passages that differ, and resumes a load that was interrupted.
 Each directory in a namespace needs its own --metadata: a load that would replace or delete another's files is refused.`,
@@ -125,6 +127,10 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 		return cli.Fail(cli.ExitConflict, fmt.Errorf("nothing was changed: %w", err),
 			"give each directory its own --metadata, such as --metadata team=it; to replace the loaded documents, "+
 				"first run agentos memory unload")
+	}
+	if err == nil && l.misencoded > 0 {
+		return cli.Fail(cli.ExitFailed, fmt.Errorf("%d of the files have an unknown encoding, and were not loaded", l.misencoded),
+			"save them as UTF-8, or add --charset, "+cli.CommonCharsets)
 	}
 	return err
 }

@@ -77,6 +77,7 @@ func (l *load) readDirectory(
 		}
 		if document.NeedsCharset(err) {
 			err = fmt.Errorf("%w, or add --charset, %s", err, cli.CommonCharsets)
+			l.misencoded++
 		}
 		if err != nil {
 			skipped = append(skipped, docload.SkippedFile{

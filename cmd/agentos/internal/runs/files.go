@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -65,7 +66,7 @@ Uploading the same file again prints the existing one.`,
 			}
 			return cli.Fetch(a, cli.RoleUser, fileRows, func(c *cli.Conn) (*client.File, error) {
 				one.charset = charset
-				return one.send(cmd.Context(), c)
+				return one.send(cmd.Context(), c.Client)
 			})
 		},
 	}
@@ -126,7 +127,7 @@ func charsetFlag(cmd *cobra.Command, charset *string) {
 }
 
 // send uploads the file. A text in UTF-8 stays so, because one --charset applies to all files of a run.
-func (u upload) send(ctx context.Context, c *cli.Conn) (*client.File, error) {
+func (u upload) send(ctx context.Context, c *client.Client) (*client.File, error) {
 	mediaType := file.TextType(u.name, u.charset)
 	switch {
 	case u.charset != "" && mediaType == "":
@@ -158,14 +159,19 @@ func readUpload(a *cli.App, path, name string) (upload, error) {
 	return upload{name: cmp.Or(name, filepath.Base(path)), content: content}, nil
 }
 
-// attach uploads files, and returns the parts of a message that refer to them.
-func attach(ctx context.Context, c *cli.Conn, files []upload) ([]client.InputPart, error) {
-	parts := make([]client.InputPart, len(files))
-	for i, one := range files {
-		f, err := one.send(ctx, c)
+// attach uploads the files, and returns the parts of a message that refer to them.
+func (in *input) attach(ctx context.Context, c *cli.Conn) ([]client.InputPart, error) {
+	parts := make([]client.InputPart, len(in.files))
+	for i, one := range in.files {
+		var answer client.Answer
+		f, err := one.send(ctx, c.With(client.Call{Answer: &answer}))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", one.name, err)
 		}
+		if !answer.Replayed() {
+			in.created = append(in.created, f.ID)
+		}
+
 		parts[i] = client.InputPart{Type: "file", FileID: f.ID}
 		switch f.MediaType {
 		case "image/png", "image/jpeg", "image/gif", "image/webp":
@@ -173,4 +179,18 @@ func attach(ctx context.Context, c *cli.Conn, files []upload) ([]client.InputPar
 		}
 	}
 	return parts, nil
+}
+
+// discardRefused deletes the files that attach has created if the node has refused the attachments, and
+// reports whether it has.
+func (in *input) discardRefused(ctx context.Context, c *cli.Conn, refusal error) bool {
+	field, _ := fault.Of(refusal).Details["field"].(string)
+	if !strings.HasPrefix(field, "input.messages") {
+		return false
+	}
+
+	for _, fileID := range in.created {
+		_ = c.DeleteFile(ctx, fileID) // otherwise the file expires
+	}
+	return true
 }

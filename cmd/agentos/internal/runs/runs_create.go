@@ -239,7 +239,7 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		r, err = keyed.CreateRun(cmd.Context(), target.ID, req)
 	}
 	if err != nil {
-		if len(f.files) > 0 {
+		if len(f.files) > 0 && !in.discardRefused(cmd.Context(), c, err) {
 			a.Say("the uploaded files were kept for a retry; agentos files list shows them")
 		}
 		return hintAtOffer(cmd.Context(), c, f.agent, err)

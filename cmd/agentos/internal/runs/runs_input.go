@@ -24,7 +24,8 @@ type inputFlags struct {
 func (f *inputFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.text, "text", "", "input; - reads standard input")
 	cmd.Flags().StringArrayVar(&f.files, "file", nil,
-		"image, PDF or text to send with the input, or a type that an outside agent takes; only text is redacted; may be repeated")
+		"image, PDF, DOCX, XLSX, PPTX or text to send with the input, or a type that an outside agent takes; "+
+			"only text is redacted; may be repeated")
 	charsetFlag(cmd, &f.charset)
 	cmd.Flags().StringVar(&f.messages, "messages", "", "JSON or YAML file with the messages that precede the input, or with the whole input; - reads standard input")
 }
@@ -46,6 +47,7 @@ type input struct {
 	messages []client.InputMessage
 	files    []upload
 	text     string
+	created  []string // the ids of the files that send has added to the node
 }
 
 func readInput(a *cli.App, f *inputFlags) (in input, err error) {
@@ -77,7 +79,7 @@ func (in *input) send(ctx context.Context, c *cli.Conn) (client.Text, error) {
 	if in.messages == nil && in.files == nil {
 		return client.Text{Text: in.text}, nil
 	}
-	parts, err := attach(ctx, c, in.files)
+	parts, err := in.attach(ctx, c)
 	if err != nil {
 		return client.Text{}, err
 	}
