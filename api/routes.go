@@ -132,6 +132,8 @@ var apiRoutes = []Route{
 	at("PUT", "/v1/webhooks/{webhook_id}", tenancy.TenantsAdmin, put(runs.Handler.Webhooks)),
 	at("POST", "/v1/webhooks/{webhook_id}:plan", tenancy.TenantsAdmin, plan(runs.Handler.Webhooks)),
 	at("DELETE", "/v1/webhooks/{webhook_id}", tenancy.TenantsAdmin, remove(runs.Handler.Webhooks)),
+	at("POST", "/v1/webhooks/{webhook_id}:pause", tenancy.TenantsAdmin, runs.Handler.PauseWebhook),
+	at("POST", "/v1/webhooks/{webhook_id}:resume", tenancy.TenantsAdmin, runs.Handler.ResumeWebhook),
 	at("GET", "/v1/webhooks/{webhook_id}/deliveries", tenancy.TenantsAdmin, runs.Handler.ListDeliveries),
 	at("POST", "/v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver", tenancy.TenantsAdmin, runs.Handler.Redeliver),
 

@@ -246,6 +246,8 @@ var samples = map[string]sample{
 	"GET /v1/webhooks/{webhook_id}":                                     {status: 200, viewer: closed, foreign: "webhook_id"},
 	"PUT /v1/webhooks/{webhook_id}":                                     {status: 200, viewer: closed, body: `{"webhook":{"url":"https://example.com/hook"}}`},
 	"DELETE /v1/webhooks/{webhook_id}":                                  {status: 204, viewer: closed, foreign: "webhook_id"},
+	"POST /v1/webhooks/{webhook_id}:pause":                              {status: 200, viewer: closed, foreign: "webhook_id"},
+	"POST /v1/webhooks/{webhook_id}:resume":                             {status: 200, viewer: closed, foreign: "webhook_id"},
 	"GET /v1/webhooks/{webhook_id}/deliveries":                          {status: 200, viewer: closed, foreign: "webhook_id"},
 	"POST /v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver": {status: 200, viewer: closed, foreign: "delivery_id"},
 

@@ -140,7 +140,7 @@ type Options struct {
 	// MCP serves agents as tools of the Model Context Protocol.
 	MCP runs.MCP
 	// BackendOutcomes returns the results of each member's last model calls, by stack id and backend. With
-	// thorough, they include single models, and members try again the backends that they couldn't reach. It may be nil.
+	// thorough, members try again the backends that they couldn't reach. It may be nil.
 	BackendOutcomes func(ctx context.Context, thorough bool) map[string]map[string]route.Outcome
 	// BackendGaps returns the backends that some members can't use. It may be nil.
 	BackendGaps func(context.Context) []eligibility.Gap

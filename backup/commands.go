@@ -139,11 +139,33 @@ func (c *Commands) evalReport(tx storage.Tx, a reportArgs) (none struct{}, err e
 		if t.LastFailure != nil {
 			f.Attempts += t.LastFailure.Attempts
 		}
+		if err := auditFailure(tx, t, &a); err != nil {
+			return none, err
+		}
+
 		t.LastFailure = &f
 		return none, c.write(tx, t, tenancy.By{}, "", nil)
 	}
 	t.LastBackup, t.LastFailure = a.Written, nil
 	return none, c.write(tx, t, tenancy.By{Principal: "node/" + a.StackID}, "written", map[string]any{"name": a.Written.Name, "bytes": a.Written.Bytes})
+}
+
+// auditFailure records the first failure in a row, and that of each backup that somebody has asked for.
+// The retries would fill the log.
+func auditFailure(tx storage.Tx, t *Target, a *reportArgs) error {
+	isRetry := t.LastFailure != nil
+	if isRetry && t.RequestedAt != nil {
+		isRetry = !t.RequestedAt.After(t.LastFailure.Time)
+	}
+	if isRetry {
+		return nil
+	}
+
+	by := tenancy.By{Principal: "node/" + a.StackID}
+	record := by.Record("backup_target.failed", "backup_target/"+t.Name, map[string]any{"reason": a.Reason})
+	record.Outcome = string(fault.Unavailable)
+	_, err := tenancy.AppendAudit(tx, record)
+	return err
 }
 
 // get returns a copy of a target, or fault.NotFound.

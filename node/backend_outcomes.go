@@ -48,6 +48,11 @@ func (n *Node) backendOutcomes(ctx context.Context, thorough bool) map[string]ma
 // ownOutcomes returns this member's report.
 func (n *Node) ownOutcomes(ctx context.Context, request *cluster.OutcomesRequest) map[string]route.Outcome {
 	outcomes := n.w.router.Outcomes()
+	for name, models := range n.w.router.ModelOutcomes() {
+		o := outcomes[name]
+		o.Models = models
+		outcomes[name] = o
+	}
 	if !request.Thorough {
 		return outcomes
 	}
@@ -70,11 +75,6 @@ func (n *Node) ownOutcomes(ctx context.Context, request *cluster.OutcomesRequest
 		outcomes[name] = o
 	}
 
-	for name, models := range n.w.router.ModelOutcomes() {
-		o := outcomes[name]
-		o.Models = models
-		outcomes[name] = o
-	}
 	return outcomes
 }
 

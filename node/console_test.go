@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,7 +19,8 @@ import (
 
 // TestConsole_Links follows every link of a production node's console, for every role and on both
 // listeners, also with keys that have a single scope and after a peering is revoked. The short form
-// signs in only as a tenant administrator and as a customer.
+// signs in only as a tenant administrator, a viewer and a customer. The links must lead each role to
+// every page that the role may open.
 func TestConsole_Links(t *testing.T) {
 	t.Parallel()
 	acme := newProduction(t, "acme")
@@ -49,13 +51,27 @@ func TestConsole_Links(t *testing.T) {
 	acme.deleteAttachedFile()
 	acme.awaitDeletion(expiringRun)
 
-	readers := form.Pick([]string{"tenant_admin", "tenant_customer"}, slices.Sorted(maps.Keys(keys)))
+	readers := form.Pick([]string{"tenant_admin", "platform_viewer", "tenant_customer"}, slices.Sorted(maps.Keys(keys)))
 	crawlAll := func(t *testing.T) {
+		var examples []string        // of the pages whose addresses have ids
+		jar, _ := cookiejar.New(nil) // it never fails
+		crawlWith(t, &http.Client{Transport: acme.endpoint.HTTP.Transport, Jar: jar}, acme.adminURL, keys["platform_admin"],
+			func(path string, _ []byte) { examples = append(examples, path) })
+
 		var wg sync.WaitGroup
 		for _, reader := range readers {
 			for listener, base := range map[string]string{"public": acme.endpoint.BaseURL, "admin": acme.adminURL} {
 				wg.Go(func() {
-					t.Run(reader+" on "+listener, func(t *testing.T) { crawl(t, acme.endpoint.HTTP.Transport, base, keys[reader]) })
+					t.Run(reader+" on "+listener, func(t *testing.T) {
+						jar, _ := cookiejar.New(nil) // it never fails
+						browser := &http.Client{Transport: acme.endpoint.HTTP.Transport, Jar: jar}
+
+						var visited []string
+						crawlWith(t, browser, base, keys[reader], func(path string, _ []byte) { visited = append(visited, path) })
+						if isRole := strings.Contains(reader, "_"); isRole {
+							checkReached(t, browser, base, visited, examples)
+						}
+					})
 				})
 			}
 		}
@@ -131,13 +147,55 @@ var (
 	formerName = regexp.MustCompile(`<(?:h1|h2|h3|a|button|label|th|dt)\b[^>]*>[^<]*(?:[Pp]artner|Policies)[^<]*`)
 )
 
-// crawl signs in at base, and opens every page that links lead to.
-func crawl(t *testing.T, transport http.RoundTripper, base, key string) {
-	jar, _ := cookiejar.New(nil) // it never fails
-	crawlWith(t, &http.Client{Transport: transport, Jar: jar}, base, key, func(string, []byte) {})
+// checkReached checks that the browser can open no page of a kind that its reader has not visited.
+func checkReached(t *testing.T, browser *http.Client, base string, visited, examples []string) {
+	routes, err := os.ReadFile("../web/console/testdata/released-routes.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	pages := http.NewServeMux()
+	for route := range strings.Lines(string(routes)) {
+		if pattern, isGet := strings.CutPrefix(strings.TrimSpace(route), "GET "); isGet {
+			pages.Handle("/console"+pattern, http.NotFoundHandler())
+			if !strings.Contains(pattern, "{") {
+				examples = append(slices.Clip(examples), "/console"+pattern)
+			}
+		}
+	}
+	kindOf := func(path string) string {
+		_, pattern := pages.Handler(&http.Request{URL: &url.URL{Path: path}})
+		return pattern
+	}
+
+	// The budgets have two addresses, and whoever has signed in needs no link to the sign-in.
+	reached := map[string]bool{"/console/sign-in": true, "/console/budgets": true}
+	if strings.Contains(t.Name(), "tenant_customer") { // it has no personal logins, and its events are withheld
+		reached["/console/connections"] = true
+		reached["/console/runs/{run_id}/events/{sequence}"] = true
+	}
+	for _, path := range visited {
+		reached[kindOf(path)] = true
+	}
+	for _, path := range examples {
+		if reached[kindOf(path)] {
+			continue
+		}
+
+		response, err := browser.Get(base + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		if shown := kindOf(response.Request.URL.Path); response.StatusCode == http.StatusOK && !reached[shown] {
+			t.Errorf("no link leads to %s, which the reader may open", path)
+			reached[shown] = true
+		}
+	}
 }
 
-// crawlWith is crawl in a given browser. inspect gets the path and the content of each page.
+// crawlWith signs in at base, and opens every page that links lead to. inspect gets the path and the
+// content of each page.
 func crawlWith(t *testing.T, browser *http.Client, base, key string, inspect func(path string, page []byte)) {
 	type link struct{ from, to string }
 	var queue []link

@@ -50,7 +50,7 @@ func evalRotateKey(tx storage.Tx, c rotateKey) (done[Key], error) {
 		if err := k.write(tx); err != nil {
 			return Key{}, err
 		}
-		return k.Key, c.By.In(c.TenantID).Audit(tx, "key.rotate", "key/"+c.KeyID, nil)
+		return k.Key, c.By.In(c.TenantID).Audit(tx, "key.rotate", "key/"+c.KeyID, k.holder())
 	})
 }
 
@@ -86,7 +86,12 @@ func evalRevokeKey(tx storage.Tx, c revokeKey) (struct{}, error) {
 	}
 	k.drop(tx, func(secretRecord) bool { return true })
 	tx.Delete(keyPlace(c.TenantID, c.KeyID))
-	return struct{}{}, c.By.In(c.TenantID).Audit(tx, "key.revoke", "key/"+c.KeyID, map[string]any{"principal_id": k.PrincipalID})
+	return struct{}{}, c.By.In(c.TenantID).Audit(tx, "key.revoke", "key/"+c.KeyID, k.holder())
+}
+
+// holder returns the details by which an audit record says whose the key is, also when the key is gone.
+func (k *keyRecord) holder() map[string]any {
+	return map[string]any{"principal_id": k.PrincipalID, "roles": k.Roles}
 }
 
 // NodePrincipal is the principal of what a node does by itself, such as seeding.

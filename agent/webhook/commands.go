@@ -34,6 +34,7 @@ type Commands struct {
 	table     tenancy.Table[stored]
 	put       storage.Call[putArgs, putDone]
 	remove    storage.Call[removeArgs, struct{}]
+	setStatus storage.Call[statusArgs, struct{}]
 	record    storage.Call[recordArgs, struct{}]
 	redeliver storage.Call[redeliverArgs, Delivery]
 }
@@ -43,6 +44,7 @@ func Define(reg *storage.Registry) *Commands {
 	c := &Commands{table: newTable()}
 	c.put = storage.Define(reg, "webhook.put", c.evalPut)
 	c.remove = storage.Define(reg, "webhook.delete", c.evalRemove)
+	c.setStatus = storage.Define(reg, "webhook.set_status", c.evalSetStatus)
 	c.record = storage.Define(reg, "webhook.record", c.evalRecord)
 	c.redeliver = storage.Define(reg, "webhook.redeliver", c.evalRedeliver)
 	c.table.DefineManage(reg, func(w *stored) *string { return &w.ManagedBy })
@@ -83,6 +85,9 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putDone, error) {
 	switch {
 	case err == nil:
 		a.Webhook.Sealed = former.Sealed
+		if former.pausedByPerson() {
+			a.Webhook.Status = Paused
+		}
 		if former.Status == Active { // the put that resumes a webhook keeps the count, so that it can be seen
 			tx.Delete(droppedKey(a.TenantID, a.Webhook.ID))
 		}
@@ -207,7 +212,7 @@ func count(tx storage.Tx, tenantID, webhookID string, by int64) (int64, error) {
 	return n, nil
 }
 
-// pause stops a webhook. PUT makes it active again.
+// pause is the node's own pause of a webhook, which a put ends.
 func pause(tx storage.Tx, table *tenancy.Table[stored], tenantID, webhookID, why string) error {
 	former, err := table.Get(tx, tenantID, webhookID)
 	if err != nil || former.Status == Paused {

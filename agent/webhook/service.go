@@ -76,7 +76,7 @@ func shown(f *stored) *Webhook {
 	return &f.Webhook
 }
 
-// Put creates a webhook, whose secret is then in the result, or replaces the one with its id, which keeps its secret and is active again.
+// Put creates a webhook, whose secret is then in the result, or replaces the one with its id, which keeps its secret and a person's pause.
 func (s *Service) Put(ctx context.Context, by tenancy.Actor, w Webhook) (_ *Webhook, created bool, index uint64, err error) {
 	keepsKey := mask.InURL(w.URL)
 	former, sealsURLs, err := s.check(ctx, by.Auth.TenantID, &w)

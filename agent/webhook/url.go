@@ -38,6 +38,10 @@ func (s *Service) Plan(ctx context.Context, tenantID string, w *Webhook) (*Webho
 		return nil, err
 	}
 
+	if former.pausedByPerson() {
+		w.Status = Paused
+	}
+
 	before := former.Webhook
 	whole, err := former.storedURL().Open(s.o.Seal, s.o.Commands.table.Key(tenantID, w.ID))
 	if err == nil { // otherwise the put repairs the webhook

@@ -37,7 +37,8 @@ type Webhook struct {
 	Events   []string          `json:"events"`
 	AgentIDs []string          `json:"agent_ids"`
 	Labels   map[string]string `json:"labels"`
-	// Status is active or paused. The events of a paused webhook are held; PausedBecause says why.
+	// Status is active or paused. The events of a paused webhook are held. PausedBecause says why the
+	// node has paused the webhook.
 	Status        string    `json:"status"`
 	PausedBecause string    `json:"paused_because,omitempty"`
 	CreatedAt     time.Time `json:"created_at"`

@@ -46,6 +46,8 @@ func (r AuditRecord) Summary() string {
 	switch {
 	case r.Action == "run.return":
 		return "executed by this cluster"
+	case strings.HasPrefix(r.Action, "key.") && r.detail("principal_id") != "":
+		return r.describeHolder()
 	case target == "":
 		return reason
 	}
@@ -66,6 +68,16 @@ func (r AuditRecord) Summary() string {
 		return "not sent to " + target + ": " + reason
 	}
 	return reason
+}
+
+// describeHolder names the principal and the roles of a key.
+func (r AuditRecord) describeHolder() string {
+	text := "held by " + r.detail("principal_id")
+	roles, _ := r.Details["roles"].([]any)
+	for _, role := range roles {
+		text += fmt.Sprint(", ", role)
+	}
+	return text
 }
 
 // describeData lists what the record of an offer says about the run's data.

@@ -17,7 +17,7 @@ type Webhook struct {
 	Events   []string          `json:"events,omitempty"`
 	AgentIDs []string          `json:"agent_ids"`
 	Labels   map[string]string `json:"labels,omitempty"`
-	// Status is active or paused, and PausedBecause says why it is paused. PutWebhook makes it active again.
+	// Status is active or paused, and PausedBecause says why the node has paused it. PutWebhook ends such a pause.
 	Status        string    `json:"status,omitempty"`
 	PausedBecause string    `json:"paused_because,omitempty"`
 	CreatedAt     time.Time `json:"created_at,omitzero"`
@@ -87,4 +87,14 @@ func (c *Client) Deliveries(webhookID string) *List[Delivery] {
 // Redeliver tells a webhook again.
 func (c *Client) Redeliver(ctx context.Context, webhookID, deliveryID string) (*Delivery, error) {
 	return change[Delivery](ctx, c, http.MethodPost, "delivery", "/v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver", nil, webhookID, deliveryID)
+}
+
+// PauseWebhook holds the later events of a webhook until ResumeWebhook.
+func (c *Client) PauseWebhook(ctx context.Context, webhookID string) (*Webhook, error) {
+	return change[Webhook](ctx, c, http.MethodPost, "webhook", "/v1/webhooks/{webhook_id}:pause", nil, webhookID)
+}
+
+// ResumeWebhook makes a paused webhook active, and sends its held events.
+func (c *Client) ResumeWebhook(ctx context.Context, webhookID string) (*Webhook, error) {
+	return change[Webhook](ctx, c, http.MethodPost, "webhook", "/v1/webhooks/{webhook_id}:resume", nil, webhookID)
 }

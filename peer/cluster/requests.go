@@ -78,7 +78,7 @@ type StatusRequest struct {
 
 // OutcomesRequest says how much the answer may cost.
 type OutcomesRequest struct {
-	// Thorough asks for the outcomes of single models too, and to try again the backends that were unreachable.
+	// Thorough asks to try again the backends that were unreachable.
 	Thorough bool `json:"thorough,omitempty"`
 }
 

@@ -17,7 +17,7 @@ import (
 // Filter selects records of a chain. Zero values select everything.
 type Filter struct {
 	From, To time.Time // From ≤ time < To
-	Action   string    // e.g. "run.create", or "run." for all actions with that prefix
+	Action   string    // e.g. "run.create", or "run" or "run." for all actions with that prefix
 	RunID    string    // in the details
 	// Principal is who has acted.
 	Principal string
@@ -130,11 +130,8 @@ func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
 		return rec, true, nil
 	}
 
-	family := f.Action
-	if !strings.Contains(family, ".") {
-		family += "."
-	}
-	return rec, strings.HasSuffix(family, ".") && strings.HasPrefix(rec.Action, family), nil
+	isPrefix := !strings.Contains(f.Action, ".") || strings.HasSuffix(f.Action, ".")
+	return rec, isPrefix && strings.HasPrefix(rec.Action, f.Action), nil
 }
 
 func (f *Filter) spans(at time.Time) bool {

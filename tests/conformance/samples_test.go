@@ -328,6 +328,8 @@ func webhookSamples() map[string]sample {
 		"PUT /v1/webhooks/{webhook_id}":            hook(body),
 		"DELETE /v1/webhooks/{webhook_id}":         hook(nil),
 		"GET /v1/webhooks/{webhook_id}/deliveries": hook(nil),
+		"POST /v1/webhooks/{webhook_id}:pause":     hook(nil),
+		"POST /v1/webhooks/{webhook_id}:resume":    hook(nil),
 		"POST /v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver": func(w *world) request {
 			r := hook(nil)(w)
 			w.run("x")

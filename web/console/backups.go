@@ -3,6 +3,7 @@ package console
 import (
 	"encoding/json"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -80,6 +81,17 @@ func (v *objectView) BackupKinds() []choice {
 		{Name: "Directory", Path: Root + "backups/new", Chosen: !isBucket},
 		{Name: "S3 bucket", Path: Root + "backups/new?kind=s3", Chosen: isBucket},
 	}
+}
+
+// Settings returns the fields of a backup target that have a value, for a reader who can't edit them.
+func (v *objectView) Settings() []form.Input {
+	if v.Backup == nil {
+		return nil
+	}
+
+	definition := json.RawMessage(v.Text)
+	fields := objectform.BackupTarget(definition).View(definition, nil, "", "")
+	return slices.DeleteFunc(slices.Concat(fields.Main, fields.Advanced), func(in form.Input) bool { return in.Value() == "" })
 }
 
 // Underway reports whether a backup is being written, or will be in a moment.

@@ -4,7 +4,6 @@ import (
 	"net/url"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // conversationsView is the view of conversations.html. The API knows conversations by their runs, so that a page of the list has those of
@@ -68,46 +67,3 @@ func (q *request) readConversations(v *conversationsView, cursor string) (next s
 	}
 	return cursor, nil
 }
-
-// talkView is the view of talk.html.
-type talkView struct {
-	ID       string
-	Last     runLine // its newest run
-	Context  *client.RunMessages
-	Once     string
-	Here     string
-	More     bool // there are earlier turns
-	Unsolved bool // the newest run waits for a call
-}
-
-// showTalk shows what was said in a conversation, and a form that goes on with it.
-func (q *request) showTalk() error {
-	ctx, conversationID := q.r.Context(), q.r.PathValue("conversation_id")
-	turns := 1
-	if q.rights().Restricted() {
-		turns = memberTurns
-	}
-	runs, more, err := ui.First(ctx, q.api.Runs(client.RunFilter{ConversationID: conversationID}), turns)
-	if err != nil {
-		return err
-	}
-	if len(runs) == 0 {
-		return errNoPage
-	}
-	v := talkView{ID: conversationID, Last: q.runLine(&runs[0]), Once: q.once("once")}
-	v.Here = ui.Path("conversations", conversationID)
-	v.Unsolved = v.Last.State == "waiting"
-	if q.rights().Restricted() {
-		v.More = more
-		v.Context, err = q.api.Dialogue(ctx, runs)
-	} else {
-		v.Context, err = q.api.RunMessages(ctx, v.Last.ID)
-	}
-	if err != nil {
-		return err
-	}
-	return q.show("talk.html", "Conversation", v)
-}
-
-// memberTurns is how many of a conversation's newest runs a member or a customer is shown.
-const memberTurns = 50

@@ -11,7 +11,9 @@ func TestConversations(t *testing.T) {
 	const runs = `{"runs":[{"run_id":"run_3","agent_id":"agt_a","status":"completed","conversation_id":"red","output":{"text":"the newest answer"}},
 		{"run_id":"run_2","agent_id":"agt_a","status":"completed"},{"run_id":"run_1","agent_id":"agt_a","status":"completed","conversation_id":"red","output":{"text":"an old answer"}}],"next_cursor":"c2"}`
 	api := of(map[string]string{
-		"GET /v1/runs": runs, "GET /v1/runs/run_3/context": `{"context":{"messages":[{"role":"user","content":"how many?"},{"role":"assistant","content":"three"}]}}`,
+		"GET /v1/runs":       runs,
+		"GET /v1/runs/run_1": `{"run":{"status":"completed"}}`, "GET /v1/runs/run_2": `{"run":{"status":"completed"}}`,
+		"GET /v1/runs/run_3":         `{"run":{"status":"completed","input":{"text":"how many?"},"output":{"text":"three"}}}`,
 		"POST /v1/agents/agt_a/runs": `{"run":{"run_id":"run_4"}}`,
 	})
 	b, base := signedIn(t, api)

@@ -39,6 +39,10 @@ type candidates struct {
 
 // explainRoute shows where a run would go, and why not to the other nodes. The run is described by the address.
 func (q *request) explainRoute() error {
+	if !q.rights().MayView("tenants:admin") {
+		return q.ui().Need("tenants:admin")
+	}
+
 	v := &explainView{
 		Agent: strings.TrimSpace(q.query("agent")), Label: q.query("label"), User: q.query("user"), Session: q.query("session"), Region: q.query("region"),
 		Class: q.query("class"), Organization: q.query("organization"),

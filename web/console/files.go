@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 const (
@@ -84,19 +87,32 @@ func resultFiles(runID string, out *client.Text) []file.Description {
 	return file.Results(runID, out.Artifacts)
 }
 
-// upload uploads the files of the form that was sent.
-func (q *request) upload() ([]*client.File, error) {
+// uploaded is a file of a form. Created is false if the node already had the file.
+type uploaded struct {
+	*client.File
+	Created bool
+}
+
+// upload uploads the files of the form that was sent. With an error, it returns those before the refused one.
+func (q *request) upload() (all []uploaded, err error) {
+	charset := q.form("charset")
 	uploads, err := q.ui().Uploads()
-	if err != nil {
+	if err = cmp.Or(err, ui.CheckEncoding(charset)); err != nil {
 		return nil, err
 	}
-	var all []*client.File
+
 	for _, u := range uploads {
-		made, err := q.api.CreateFile(q.r.Context(), u.Name, u.Content)
-		if err != nil {
-			return nil, err
+		var answer client.Answer
+		mediaType := file.TextType(u.Name, textfile.UnlessUTF8(u.Content, charset))
+		made, err := q.api.With(client.Call{Answer: &answer}).CreateFileAs(q.r.Context(), u.Name, mediaType, u.Content)
+		if err != nil && fault.Of(err).Details["reason"] == file.ReasonCharset {
+			err = fault.Invalid("charset", "The encoding of %.200q is not %s. Choose its encoding and send it again, or save it as UTF-8.",
+				u.Name, cmp.Or(charset, "Unicode"))
 		}
-		all = append(all, made)
+		if err != nil {
+			return all, err
+		}
+		all = append(all, uploaded{made, !answer.Replayed()})
 	}
 	return all, nil
 }

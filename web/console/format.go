@@ -35,8 +35,9 @@ var functions = template.FuncMap{
 	"exact": exactDollars, "words": words, "partner": partners.Path, "partnerName": partners.Name,
 	"plural": ui.Plural, "noun": ui.Noun, "toolName": toolName, "reason": reason,
 	"markdown": renderMarkdown, "input": (*client.Text).LastText, "results": resultFiles,
-	"millis": func(ms int64) string { return took(time.Duration(ms) * time.Millisecond) },
-	"age":    func(t time.Time) string { return took(time.Since(t)) },
+	"encodings": ui.Encodings,
+	"millis":    func(ms int64) string { return took(time.Duration(ms) * time.Millisecond) },
+	"age":       func(t time.Time) string { return took(time.Since(t)) },
 }
 
 // renderMarkdown returns "" for JSON, whose escapes Markdown would change.

@@ -1,8 +1,10 @@
 package console
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"html"
 	"regexp"
 	"slices"
 	"time"
@@ -57,13 +59,29 @@ func (q *request) unlinkMissing(page []byte) []byte {
 		class, section, objectID, content := match[1], match[2], match[3], match[4]
 
 		justListed := class == "row"
-		if justListed || objectID == "new" || q.exists(section, objectID) {
+		if justListed || objectID == "new" {
 			return link
+		}
+		if q.exists(section, objectID) {
+			return q.withFileName(link, objectID, content)
 		}
 
 		const text = `<span class="%s" title="%s">%s</span> <span class="quiet">(not available)</span>`
 		return fmt.Appendf(nil, text, class, objectID, content)
 	})
+}
+
+// withFileName puts the name of a file into a link that has only the file's ID, as a run's input does.
+func (q *request) withFileName(link []byte, fileID, content string) []byte {
+	if content != "file "+short(fileID) {
+		return link
+	}
+
+	f, err := q.api.GetFile(q.ui().Probe(), fileID)
+	if err != nil {
+		return link
+	}
+	return bytes.Replace(link, []byte(">"+content+"<"), []byte("><bdi>"+html.EscapeString(f.Name)+"</bdi><"), 1)
 }
 
 func (q *request) listSection(section string) listing {

@@ -37,12 +37,13 @@ var menu = []entry{
 	{Group: "Build", Path: "connections", Name: "Connections", Scopes: "tools:invoke tools:write"},
 	{Group: "Build", Path: "documents", Name: "Documents", Scopes: "memory:read"},
 	{Group: "Build", Path: "models", Name: "Models", Scopes: "models:list"},
+	{Group: "Build", Path: "backends", Name: "Models", Scopes: "platform:read", Unless: "models:list", Operators: true},
 	{Group: "Build", Path: "policies", Name: "Rulesets", Scopes: "tenants:admin"},
 	{Group: "Build", Path: "schedules", Name: "Schedules", Scopes: "runs:create"},
 	{Group: "Build", Path: "webhooks", Name: "Webhooks", Scopes: "tenants:admin"},
 
 	{Group: "Trade", Path: "offers", Name: "Offers", Scopes: "tenants:admin platform:read"},
-	{Group: "Trade", Path: "catalog", Name: "Catalog", Scopes: "agents:read"},
+	{Group: "Trade", Path: "catalog", Name: "Catalog", Scopes: "agents:read platform:read"},
 	{Group: "Trade", Path: "customers", Name: "Customers", Scopes: "tenants:admin platform:read"},
 
 	{Group: "Manage", Path: "usage", Name: "Usage", Scopes: "tenants:admin platform:read"},
@@ -60,6 +61,7 @@ var memberMenu = []entry{
 	{Group: "Your work", Path: "calls", Name: "Waiting calls", Scopes: "runs:read"},
 	{Group: "Your work", Path: "runs", Name: "Runs", Scopes: "runs:read"},
 	{Group: "Your work", Path: "files", Name: "Files", Scopes: "runs:read"},
+	{Group: "Your work", Path: "models", Name: "Models", Scopes: "models:list"},
 }
 
 // loginMenu is what members have beside memberMenu. Customers have no personal logins.
@@ -108,7 +110,9 @@ func (q *request) menuAt(here string) (groups []*menuGroup) {
 			section = "peerings"
 		}
 	case "backends":
-		section = "models"
+		if q.rights().May("models:list") {
+			section = "models"
+		}
 	case "budgets":
 		section = "usage"
 	}
@@ -127,6 +131,14 @@ func (q *request) menuAt(here string) (groups []*menuGroup) {
 		g.Entries, g.Current = append(g.Entries, menuEntry{e, current}), g.Current || current
 	}
 	return groups
+}
+
+// listModels lists the reader's own models, or leads a viewer to those of the cluster.
+func (q *request) listModels() error {
+	if q.c.o.Operators && q.rights().Viewer() && !q.rights().May("models:list") {
+		return q.redirect(Root + "backends")
+	}
+	return models.list(q)
 }
 
 // showKeys leads to the keys of the reader's tenant.

@@ -2,7 +2,9 @@ package console
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -172,7 +174,9 @@ func (q *request) createRun() error {
 		err = fault.Invalid("agent", "Agent %s was not found locally or through a route.", agentID)
 	}
 	if err != nil {
-		return q.again(q.aboutAttachments(err), Root+"runs/new", (*request).showNewRun)
+		err = q.aboutAttachments(err)
+		q.discardRefused(err)
+		return q.again(err, Root+"runs/new", (*request).showNewRun)
 	}
 	if back := q.form("back"); back != "" {
 		return q.redirect(ownPath(back))
@@ -184,9 +188,6 @@ func (q *request) createRun() error {
 func (q *request) input() (client.Text, error) {
 	text := strings.ReplaceAll(q.form("text"), "\r\n", "\n")
 	made, err := q.upload()
-	if err != nil {
-		return client.Text{}, err
-	}
 	for _, f := range made {
 		kind := "file"
 		switch f.MediaType {
@@ -194,6 +195,12 @@ func (q *request) input() (client.Text, error) {
 			kind = "image"
 		}
 		q.r.PostForm.Add("attached", kind+" "+f.ID+" "+f.Name)
+		if f.Created {
+			q.r.PostForm.Add("created", f.ID)
+		}
+	}
+	if err != nil {
+		return client.Text{}, err
 	}
 	if strings.TrimSpace(text) == "" {
 		return client.Text{}, fault.Invalid("text", "Enter an input for the run.")
@@ -211,14 +218,18 @@ func (q *request) input() (client.Text, error) {
 }
 
 // attachment is a file that a refused form has uploaded. Its checkbox has the three values, between spaces.
-type attachment struct{ Type, FileID, Name string }
+type attachment struct {
+	Type, FileID, Name string
+	// Created says that the node has the file only because of this form.
+	Created bool
+}
 
 // attachments returns the uploaded files that the form still attaches.
 func (q *request) attachments() (all []attachment) {
 	for _, value := range q.r.PostForm["attached"] {
 		kind, rest, _ := strings.Cut(value, " ")
 		fileID, name, _ := strings.Cut(rest, " ")
-		all = append(all, attachment{kind, fileID, name})
+		all = append(all, attachment{kind, fileID, name, slices.Contains(q.r.PostForm["created"], fileID)})
 	}
 	return all
 }
@@ -232,4 +243,20 @@ func (q *request) aboutAttachments(err error) error {
 		}
 	}
 	return &f
+}
+
+// discardRefused takes the attachment that a refusal names off the form, and deletes its file if only the
+// form needs the file.
+func (q *request) discardRefused(refusal error) {
+	field, _ := fault.Of(refusal).Details["field"].(string)
+	for i, a := range q.attachments() {
+		if !strings.HasPrefix(field, fmt.Sprintf("input.messages[0].content[%d].", i)) {
+			continue
+		}
+
+		q.r.PostForm["attached"] = slices.Delete(q.r.PostForm["attached"], i, i+1)
+		if a.Created {
+			_ = q.api.DeleteFile(q.r.Context(), a.FileID) // otherwise the file expires
+		}
+	}
 }

@@ -220,6 +220,10 @@ func (o *objects) blank(q *request) error {
 	if err := q.ui().Need(o.writes); err != nil {
 		return err
 	}
+	if q.rights().Restricted() { // such a reader defines nothing, whatever its scopes
+		return errNoPage
+	}
+
 	text := o.Blank
 	if o.begin != nil {
 		text = o.begin(q, text)

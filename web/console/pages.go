@@ -87,7 +87,7 @@ var pages = []page{
 	{pattern: "GET /policies/{id}", serve: policies.get},
 	{pattern: "POST /policies/{id}", serve: policies.put},
 	{pattern: "POST /policies/{id}/try", serve: policies.tryOut, reads: true},
-	{pattern: "GET /models", serve: models.list},
+	{pattern: "GET /models", serve: (*request).listModels},
 	{pattern: "GET /models/{id}", serve: models.get},
 	{pattern: "POST /models/{id}/try", serve: models.tryOut},
 

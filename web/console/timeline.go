@@ -56,6 +56,8 @@ type item struct {
 	Remark string
 	// CallID is the id of the call or step, and Decided says who or what has ended its wait for a person.
 	CallID, Decided string
+	// Edited says that Input is the one that an approver has given.
+	Edited bool
 	// Child is the run that the call created.
 	Child string
 	// At is the organisation where it happened, if it isn't this node's.
@@ -277,6 +279,8 @@ func (t *timeline) tool(e *client.Event, p *journalPayload) []*item {
 		i.Decided = i.State + " by " + t.actor(p.By)
 		if len(p.Input) > 0 {
 			i.Decided += " with an edited input"
+			i.Input = clip(pretty(p.Input))
+			i.Edited = true
 		}
 
 		note := i.Decided

@@ -336,6 +336,3 @@ func (p period) address(page, query string) string {
 	}
 	return Root + page + "?" + query
 }
-
-// IsMonth reports whether the period is a calendar month.
-func (p period) IsMonth() bool { return p.Query == "month="+p.Month }

@@ -32,10 +32,20 @@ var webhooks = &objects{
 		return l, true
 	},
 	beside: besideWebhook, annotate: markFailingWebhooks, fields: objectform.Webhook,
-	acts: map[string]action{"redeliver": func(q *request, webhookID string) (string, error) {
-		_, err := q.api.Redeliver(q.r.Context(), webhookID, q.form("delivery"))
-		return ui.Path("webhooks", webhookID), err
-	}},
+	acts: map[string]action{
+		"redeliver": func(q *request, webhookID string) (string, error) {
+			_, err := q.api.Redeliver(q.r.Context(), webhookID, q.form("delivery"))
+			return ui.Path("webhooks", webhookID), err
+		},
+		"pause": func(q *request, webhookID string) (string, error) {
+			_, err := q.api.PauseWebhook(q.r.Context(), webhookID)
+			return ui.Path("webhooks", webhookID), err
+		},
+		"resume": func(q *request, webhookID string) (string, error) {
+			_, err := q.api.ResumeWebhook(q.r.Context(), webhookID)
+			return ui.Path("webhooks", webhookID), err
+		},
+	},
 }
 
 // webhookCard is what a page shows of a webhook beside its definition.

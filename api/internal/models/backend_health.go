@@ -29,9 +29,7 @@ type backendFacts struct {
 // judgeBackend returns whether a backend is healthy, and what the caller should know about its health.
 func (h Handler) judgeBackend(f backendFacts) (healthy bool, reason string) {
 	afterRepair := fmt.Sprintf("After the repair, run 'agentos models test %s'.", f.name)
-	circuit := slices.IndexFunc(f.last.Circuits, func(o route.ModelOutcome) bool {
-		return o.TenantID == h.Auth.TenantID || h.Auth.Has(tenancy.PlatformRead)
-	})
+	circuit := slices.IndexFunc(f.last.Circuits, h.maySee)
 
 	switch {
 	case f.inCluster && len(f.last.CutOff) > 0:
@@ -51,6 +49,27 @@ func (h Handler) judgeBackend(f backendFacts) (healthy bool, reason string) {
 		return !f.last.Limit.Exhausted || f.last.At.After(f.last.Limit.At), h.describeLimit(f.last.Limit)
 	}
 	return true, ""
+}
+
+func (h Handler) maySee(o route.ModelOutcome) bool {
+	return o.TenantID == h.Auth.TenantID || h.Auth.Has(tenancy.PlatformRead)
+}
+
+// failingModels returns the ids of the models that fail at a backend which is otherwise healthy.
+func (h Handler) failingModels(f backendFacts) (ids []string) {
+	circuits := f.last.Circuits
+	f.last.Circuits = nil
+	if healthy, _ := h.judgeBackend(f); !healthy {
+		return nil
+	}
+
+	for _, o := range circuits {
+		if h.maySee(o) {
+			ids = append(ids, f.name+"/"+o.Model)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // caller names the member that has made the last call, as a part of a sentence.

@@ -40,10 +40,11 @@ func (h Handler) ListBackends() error {
 	outcomes, members := h.services.LastOutcomes(h.Context(), !brief)
 	gaps := h.backendGaps()
 	type listedBackend struct {
-		Name    string `json:"name"`
-		Healthy bool   `json:"healthy"`
-		Reason  string `json:"reason,omitempty"`
-		Kind    string `json:"kind"`
+		Name          string   `json:"name"`
+		Healthy       bool     `json:"healthy"`
+		Reason        string   `json:"reason,omitempty"`
+		Kind          string   `json:"kind"`
+		FailingModels []string `json:"failing_models,omitempty"`
 	}
 	out := []listedBackend{}
 	for name, err := range health {
@@ -59,6 +60,7 @@ func (h Handler) ListBackends() error {
 
 		b := listedBackend{Name: name, Kind: h.services.Backends.Kind(name)}
 		b.Healthy, b.Reason = h.judgeBackend(facts)
+		b.FailingModels = h.failingModels(facts)
 		out = append(out, b)
 	}
 	page, next, err := request.PageOf(h.Call, "backends", limit, out, func(b listedBackend) string { return b.Name })
@@ -177,6 +179,12 @@ func (h Handler) TestBackend() error {
 	automatic := replaces && body.Model == ""
 	if automatic {
 		tested = gateway.Successor(h.Context(), name)
+	}
+	if tested == "" { // another model's answer would say nothing about a repair
+		outcomes, _ := h.services.LastOutcomes(h.Context(), false)
+		if failing := outcomes[name].Circuits; len(failing) > 0 {
+			tested = failing[0].Model
+		}
 	}
 
 	var successor string // of an automatic model that the test finds retired

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/api/internal/request"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Webhooks describes how a tenant's webhooks are read and written.
@@ -38,6 +39,21 @@ func (h Handler) webhookAgentWarnings(w *webhook.Webhook) (out []string) {
 		}
 	}
 	return out
+}
+
+// PauseWebhook pauses a webhook, and responds with the webhook.
+func (h Handler) PauseWebhook() error { return h.changeWebhook(h.services.Webhooks.Pause) }
+
+// ResumeWebhook resumes a paused webhook, and responds with the webhook.
+func (h Handler) ResumeWebhook() error { return h.changeWebhook(h.services.Webhooks.Resume) }
+
+func (h Handler) changeWebhook(change func(context.Context, tenancy.Actor, string) (*webhook.Webhook, uint64, error)) error {
+	webhookID, err := h.PathID("webhook_id")
+	if err != nil {
+		return err
+	}
+	w, index, err := change(h.Context(), h.Actor(), webhookID)
+	return h.Result(index, err, http.StatusOK, reply.Of("webhook", w))
 }
 
 // ListDeliveries responds with a page of a webhook's deliveries.

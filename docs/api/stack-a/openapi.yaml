@@ -2241,7 +2241,7 @@ paths:
       summary: Make a webhook, or replace it
       description: >-
         Only the answer to the request that makes a webhook has its secret, with which its receiver checks signatures. A webhook that is replaced keeps it,
-        and is active again if it was paused.
+        and is active again if the node has paused it.
       security:
         - bearer: []
         - apiKey: []
@@ -2378,6 +2378,82 @@ paths:
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/webhooks/{webhook_id}:pause:
+    parameters:
+      - $ref: "#/components/parameters/WebhookId"
+    post:
+      operationId: webhooksPause
+      tags: [webhooks]
+      summary: Hold a webhook's later events
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The webhook, without its secret.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WebhookAnswer"}
+              examples:
+                webhook: {externalValue: examples/webhooks-pause.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "422": {$ref: "../common.yaml#/components/responses/Unprocessable"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/webhooks/{webhook_id}:resume:
+    parameters:
+      - $ref: "#/components/parameters/WebhookId"
+    post:
+      operationId: webhooksResume
+      tags: [webhooks]
+      summary: Resume a webhook, and send its held events
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The webhook, without its secret.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WebhookAnswer"}
+              examples:
+                webhook: {externalValue: examples/webhooks-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "422": {$ref: "../common.yaml#/components/responses/Unprocessable"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -4083,7 +4159,7 @@ paths:
           schema: {type: string, format: date-time}
         - name: action
           in: query
-          description: Only this action, such as `run.create`; a first word, such as `run`, or a beginning with a dot at its end, such as `run.`, selects all that begin so.
+          description: Only this action, such as `run.create`; a beginning without a dot, such as `backup`, or one with a dot at its end, such as `run.`, selects all that begin so.
           schema: {type: string}
         - name: principal_id
           in: query
@@ -9048,7 +9124,7 @@ components:
         events: {type: array, items: {$ref: "#/components/schemas/WebhookEvent"}}
         agent_ids: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Name"}}
         labels: {type: object, additionalProperties: {type: string}}
-        status: {type: string, enum: [active, paused], description: "The events of a paused webhook are held, and sent when it is put again."}
+        status: {type: string, enum: [active, paused], description: "The events of a paused webhook are held, and sent when it is resumed."}
         paused_because: {type: string}
         dropped_events: {type: integer, format: int64, description: "How many events were lost during pauses, because 10,000 deliveries were pending. A put of an active webhook resets it."}
         dropped_since: {type: string, format: date-time, description: When the first of those events was lost.}
@@ -10184,6 +10260,7 @@ components:
               name: {type: string}
               healthy: {type: boolean}
               reason: {type: string, description: Why it is not.}
+              failing_models: {type: array, items: {type: string}, description: "The ids of the models that fail, if the backend is unhealthy only because of them."}
               kind: {type: string, description: "As in `Backend`; `builtin` for what is part of the node."}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}

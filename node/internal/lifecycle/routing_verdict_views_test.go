@@ -267,22 +267,25 @@ func (s *verdictScene) blockedTargets() string {
 }
 
 // page signs in to the console as the buyer, and returns a page.
-func (s *verdictScene) page(path string) string {
-	form := strings.NewReader(url.Values{"key": {s.key}}.Encode())
+func (s *verdictScene) page(path string) string { return consolePage(s.w.t, s.console, s.key, path) }
+
+// consolePage signs in to a console with a key, and returns a page.
+func consolePage(t *testing.T, pages http.Handler, key, path string) string {
+	form := strings.NewReader(url.Values{"key": {key}}.Encode())
 	signIn := httptest.NewRequest(http.MethodPost, "http://127.0.0.1/console/sign-in", form)
 	signIn.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 
 	session := httptest.NewRecorder()
-	s.console.ServeHTTP(session, signIn)
+	pages.ServeHTTP(session, signIn)
 	cookie, _, _ := strings.Cut(session.Header().Get("Set-Cookie"), ";")
 
 	get := httptest.NewRequest(http.MethodGet, "http://127.0.0.1/console"+path, nil)
 	get.Header.Set("Cookie", cookie)
 
 	response := httptest.NewRecorder()
-	s.console.ServeHTTP(response, get)
+	pages.ServeHTTP(response, get)
 	if response.Code != http.StatusOK {
-		s.w.t.Fatalf("%s: got %d %s, want 200", path, response.Code, cmp.Or(response.Body.String(), session.Body.String()))
+		t.Fatalf("%s: got %d %s, want 200", path, response.Code, cmp.Or(response.Body.String(), session.Body.String()))
 	}
 	return html.UnescapeString(response.Body.String())
 }

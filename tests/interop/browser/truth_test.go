@@ -43,7 +43,12 @@ func TestConsole_HidesNothing(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"keys", func(t *testing.T) { o.keys(t, administrator) }},
+		{"failing model", o.failingModel},
 		{"warnings", o.warnings},
+		{"records", o.records},
+		{"labels", o.labels},
+		{"pauses", o.pauses},
+		{"payment", o.payment},
 		{"audit", o.audit},
 		{"usage", o.usage},
 		{"conversations", o.conversations},
@@ -254,12 +259,13 @@ func (o owned) usage(t *testing.T) {
 	}
 
 	o.enter("month", "2020-11")
-	name := eval[string](o.tab, `(button => {
+	o.follow("Show month")
+	name := eval[string](o.tab, `(link => {
 		const request = new XMLHttpRequest();
-		request.open("GET", button.formAction + "?" + new URLSearchParams(new FormData(button.form)), false);
+		request.open("GET", link.href, false);
 		request.send();
 		return request.getResponseHeader("Content-Disposition");
-	})(document.querySelector("[formaction]"))`)
+	})(document.querySelector("a[download]"))`)
 	if want := "2020-11-01-to-2020-11-30"; !strings.Contains(name, want) {
 		t.Errorf("got the file %s, want %s", name, want)
 	}
@@ -318,7 +324,7 @@ func (o owned) webhooks(t *testing.T) {
 	o.awaitCount("#deliveries tbody tr", 2)
 	o.review("webhook-paused", false)
 	status.Store(http.StatusNoContent)
-	o.follow("Save")
+	o.follow("Resume")
 	o.text(`#deliveries [data-status="delivered"]`)
 }
 
@@ -455,11 +461,13 @@ func (o owned) attachments(t *testing.T) {
 	o.follow("Start")
 	o.has("[data-refusal]", "at most 16 MiB")
 
-	o.attach("../../../agent/document/testdata/clauses.docx")
+	o.attach(documentSamples + "clauses.docx")
+	o.enter("agent", "agt_missing")
 	o.follow("Start")
 	o.has(".attached", ".docx")
 	o.review("attachments", false)
 
+	o.enter("agent", o.Agent)
 	o.click("[name=attached]")
 	o.attach(file(t, "notes.txt", "lamp 12"))
 	o.follow("Start")

@@ -61,8 +61,11 @@
 
     for (let pause = 250; pause < 20_000 && card.dataset.gone; pause *= 2) {
       const page = await fetch(card.dataset.outcomeAt).then(answer => answer.text()).then(parse, () => null);
-      const outcome = page?.querySelector(`[data-call="${CSS.escape(card.id)}"]`)?.dataset.decided;
-      if (outcome && card.dataset.gone) return steady(() => { status.textContent = outcome; });
+      const outcome = page?.querySelector(`[data-call="${CSS.escape(card.id)}"]`)?.dataset;
+      if (outcome && card.dataset.gone) return steady(() => {
+        status.textContent = outcome.decided;
+        if (outcome.approved) card.querySelector("[data-given]")?.replaceChildren(outcome.approved);
+      });
       await new Promise(resolve => setTimeout(resolve, pause));
     }
   });

@@ -36,6 +36,12 @@ func webhooksCommand(a *cli.App) *cobra.Command {
 		hooks.Get(a, &cobra.Command{Use: "get WEBHOOK", Short: "Show one webhook", Example: "  agentos webhooks get whk_crm"}, (*client.Client).GetWebhook),
 		hooks.PutOrFlags(a, webhooksPutCommand(a, &hooks), clearWebhook, (*client.Client).PutWebhook),
 		hooks.Delete(a, &cobra.Command{Use: "delete WEBHOOK", Short: "Delete a webhook", Example: "  agentos webhooks delete whk_crm"}, (*client.Client).DeleteWebhook),
+		hooks.Change(a, &cobra.Command{
+			Use: "pause WEBHOOK", Short: "Pause a webhook, and hold its events", Example: "  agentos webhooks pause whk_crm",
+		}, (*client.Client).PauseWebhook),
+		hooks.Change(a, &cobra.Command{
+			Use: "resume WEBHOOK", Short: "Resume a webhook, and send its held events", Example: "  agentos webhooks resume whk_crm",
+		}, (*client.Client).ResumeWebhook),
 		deliveriesCommand(a), redeliverCommand(a),
 	)
 }
@@ -45,7 +51,7 @@ func webhooksPutCommand(a *cli.App, hooks *cli.Resource[client.Webhook]) *cobra.
 	var events, labels []string
 	cmd := &cobra.Command{
 		Use: "put WEBHOOK [--url URL | --file FILE]", Short: "Create or change a webhook",
-		Long: `Create or change a webhook. An existing one keeps its secret, and is resumed if it was paused. A file has the
+		Long: `Create or change a webhook. An existing one keeps its secret, and is resumed if the node has paused it. A file has the
 fields that "webhooks get --output yaml" prints, and replaces the definition.
 
 The signing secret is printed once, when the webhook is created. Requests are signed according to Standard Webhooks

@@ -4,6 +4,7 @@ package backends
 import (
 	"cmp"
 	"embed"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -42,7 +43,43 @@ func list(q *ui.Request) error {
 	if err != nil {
 		return err
 	}
-	return q.Show(ui.Page{Template: "backends.html", Title: "Model backends", View: page})
+
+	v := listView{Items: make([]backendLine, len(page.Raw)), Next: page.Next}
+	for i, raw := range page.Raw {
+		line := &v.Items[i]
+		if err := json.Unmarshal(raw, line); err != nil {
+			return err
+		}
+		if !q.ViewsCluster() || line.Kind == "builtin" {
+			continue
+		}
+		if b, err := q.API.GetBackend(q.Probe(), line.Name); err == nil { // the page is worth showing without the models
+			line.Models = b.Models
+		}
+	}
+	return q.Show(ui.Page{Template: "backends.html", Title: "Model backends", View: v})
+}
+
+// listView is the view of backends.html.
+type listView struct {
+	Items []backendLine
+	Next  string
+}
+
+// backendLine is a backend with its models.
+type backendLine struct {
+	client.Backend
+	FailingModels []string       `json:"failing_models"`
+	Models        []client.Model `json:"-"`
+}
+
+// HealthOf returns the badge of one of the backend's models.
+func (b backendLine) HealthOf(modelID string) string {
+	othersFail := len(b.FailingModels) > 0 && !slices.Contains(b.FailingModels, modelID)
+	if b.Healthy || othersFail {
+		return "healthy"
+	}
+	return "unhealthy"
 }
 
 // act tests or disconnects a backend.

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/nexixai/agentos/agent/document"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/client/docload"
 	"github.com/nexixai/agentos/internal/fault"
@@ -35,32 +34,6 @@ func filesHint() string {
 		return formats + " " + withoutPDF
 	}
 	return "PDF, " + formats
-}
-
-// encodings are the choices for files that aren't Unicode.
-var encodings = []form.Option{
-	{Value: "", Label: "Unicode (UTF-8 or UTF-16)"},
-	{Value: "windows-1252", Label: "Western (Windows-1252, ISO 8859-1)"},
-	{Value: "iso-8859-15", Label: "Western (ISO 8859-15)"},
-	{Value: "macintosh", Label: "Western (Mac Roman)"},
-	{Value: "windows-1250", Label: "Central European (Windows-1250)"},
-	{Value: "iso-8859-2", Label: "Central European (ISO 8859-2)"},
-	{Value: "windows-1257", Label: "Baltic (Windows-1257)"},
-	{Value: "windows-1251", Label: "Cyrillic (Windows-1251)"},
-	{Value: "koi8-r", Label: "Cyrillic (KOI8-R)"},
-	{Value: "windows-1253", Label: "Greek (Windows-1253)"},
-	{Value: "windows-1254", Label: "Turkish (Windows-1254)"},
-	{Value: "windows-1255", Label: "Hebrew (Windows-1255)"},
-	{Value: "windows-1256", Label: "Arabic (Windows-1256)"},
-	{Value: "windows-874", Label: "Thai (Windows-874)"},
-	{Value: "windows-1258", Label: "Vietnamese (Windows-1258)"},
-	{Value: "gb18030", Label: "Chinese, simplified (GB18030, GBK)"},
-	{Value: "big5", Label: "Chinese, traditional (Big5)"},
-	{Value: "shift_jis", Label: "Japanese (Shift JIS)"},
-	{Value: "euc-jp", Label: "Japanese (EUC-JP)"},
-	{Value: "euc-kr", Label: "Korean (EUC-KR)"},
-	{Value: "utf-16le", Label: "UTF-16 LE without a byte order mark (Windows)"},
-	{Value: "utf-16be", Label: "UTF-16 BE without a byte order mark"},
 }
 
 type settings struct {
@@ -88,14 +61,14 @@ func upload(q *ui.Request, converters *ui.Converters) error {
 				Hint: "A namespace is a named collection of documents that are searched together.",
 			},
 			{
-				Name: "charset", Label: "Encoding", Kind: form.Select, Options: encodings,
+				Name: "charset", Label: "Encoding", Kind: form.Select, Options: ui.Encodings(),
 				Hint: "Applies to text files and tables that aren’t Unicode, such as CSV files from Excel.",
 			},
 		},
 	}
 	return ui.Form(q, p, blank, func(s settings) error {
-		if s.Charset != "" && file.TextType("", s.Charset) == "" {
-			return fault.Invalid("charset", "The encoding must be a known character encoding, such as windows-1252 or shift_jis.")
+		if err := ui.CheckEncoding(s.Charset); err != nil {
+			return err
 		}
 		_, err := q.API.Memories(s.Namespace).Page(q.Context(), "", 1)
 		var files []docload.File

@@ -28,7 +28,8 @@ func Reword(message, field string, fields Fields) string {
 	}
 
 	return replaceNames(message, func(name string, isFirst bool) string {
-		isField := strings.HasSuffix("."+dotted(field), "."+dotted(name))
+		// The message and the field may each have the request's envelope, or lack it.
+		isField := strings.HasSuffix("."+dotted(field), "."+dotted(name)) || strings.HasSuffix(dotted(name), "."+dotted(field))
 		isCode := strings.ContainsAny(name, "_.[")
 		switch {
 		case isField && isFirst && label != "":
