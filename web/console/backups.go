@@ -91,7 +91,8 @@ func (v *objectView) Settings() []form.Input {
 
 	definition := json.RawMessage(v.Text)
 	fields := objectform.BackupTarget(definition).View(definition, nil, "", "")
-	return slices.DeleteFunc(slices.Concat(fields.Main, fields.Advanced), func(in form.Input) bool { return in.Value() == "" })
+	isUnset := func(in form.Input) bool { return in.Value() == "" || in.Value() == "0" } // 0 is no limit
+	return slices.DeleteFunc(slices.Concat(fields.Main, fields.Advanced), isUnset)
 }
 
 // Underway reports whether a backup is being written, or will be in a moment.

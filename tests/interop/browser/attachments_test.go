@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -30,13 +31,15 @@ func samples(t *testing.T) []sample {
 		return string(content)
 	}
 
-	return []sample{
+	further := []sample{
 		{name: "Lamp manual.DOCX", content: contentOf("lamp.docx"), text: "Write to Ms Müller."},
-		{name: "dates.xlsx", content: contentOf("dates.xlsx"), text: "| Lamp | 2026-03-04 |"},
 		{name: "roadmap.pptx", content: contentOf("roadmap.pptx"), text: "The launch is in May"},
+	}
+	return append(form.Pick(nil, further), []sample{
+		{name: "dates.xlsx", content: contentOf("dates.xlsx"), text: "| Lamp | 2026-03-04 |"},
 		{name: "stock.csv", content: "item;price\r\nK\xfchlbox \x80;12\r\n", text: "Kühlbox €", charset: "windows-1252"},
 		{name: "old.xls", content: "\xd0\xcf\x11\xe0\x00", advice: "XLSX"},
-	}
+	}...)
 }
 
 // entrance takes a file with a charset, which may be "". It returns what has been read, or else the refusal.
@@ -89,7 +92,7 @@ func TestConsole_FileEntrances(t *testing.T) {
 	e.has("main a.tag[download]", "roadmap.pptx")
 
 	e.open("conversations/reading")
-	e.has(".chat", "stock.csv", "Lamp manual.DOCX")
+	e.has(".chat", "stock.csv", "dates.xlsx")
 	e.review("conversation-files", false)
 	e.open("files")
 	e.review("files", false)

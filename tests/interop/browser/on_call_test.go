@@ -166,7 +166,7 @@ func (o owned) payment(t *testing.T) {
 	if got := o.text(".chat .is-tool ~ .is-user pre"); got != "Was it paid?" {
 		t.Errorf("got the message %q, want the person's own words", got)
 	}
-	o.has(".chat .is-tool pre + pre", "12.5")
+	o.has(".chat .is-tool p.quiet + pre", "12.5")
 	o.lacks(".chat .is-tool", "Left out")
 	o.review("conversation-after-failure", false)
 }
