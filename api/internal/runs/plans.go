@@ -162,9 +162,12 @@ func (h Handler) webhookPlanner() *request.PutPlanner[webhook.Webhook, webhook.W
 			w.URL = mask.URL(w.URL)
 			return &w
 		},
-		Effects: func(before, _ *webhook.Webhook, _ []jsondiff.Change) []string {
-			if before.Status != webhook.Paused {
+		Effects: func(before, after *webhook.Webhook, _ []jsondiff.Change) []string {
+			switch {
+			case before.Status != webhook.Paused:
 				return nil
+			case after.Status == webhook.Paused:
+				return []string{"The webhook stays paused."}
 			}
 			return []string{"The paused webhook will be resumed."}
 		},

@@ -141,6 +141,11 @@ func (o owned) pauses(t *testing.T) {
 		t.Errorf("got %d deliveries and the plan %s, want none and no change", delivered.Load(), plan.Body)
 	}
 
+	plan := o.Want(t, 200, "POST", "/v1/webhooks/whk_paused:plan", harness.JSON(`{"webhook":{"url":%q}}`, receiver.URL))
+	if !strings.Contains(string(plan.Body), "stays paused") {
+		t.Errorf("got the plan %s of a change, want that the webhook stays paused", plan.Body)
+	}
+
 	o.follow("Resume")
 	o.text(`#deliveries [data-status="delivered"]`)
 }

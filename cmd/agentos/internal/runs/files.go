@@ -165,6 +165,9 @@ func (in *input) attach(ctx context.Context, c *cli.Conn) ([]client.InputPart, e
 	for i, one := range in.files {
 		var answer client.Answer
 		f, err := one.send(ctx, c.With(client.Call{Answer: &answer}))
+		if fault.Is(err, fault.InvalidRequest) {
+			in.discard(ctx, c)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", one.name, err)
 		}
@@ -181,16 +184,20 @@ func (in *input) attach(ctx context.Context, c *cli.Conn) ([]client.InputPart, e
 	return parts, nil
 }
 
-// discardRefused deletes the files that attach has created if the node has refused the attachments, and
-// reports whether it has.
+// discardRefused calls discard if the node has refused the attachments, and reports whether it has.
 func (in *input) discardRefused(ctx context.Context, c *cli.Conn, refusal error) bool {
 	field, _ := fault.Of(refusal).Details["field"].(string)
 	if !strings.HasPrefix(field, "input.messages") {
 		return false
 	}
 
+	in.discard(ctx, c)
+	return true
+}
+
+// discard deletes the files that attach has created.
+func (in *input) discard(ctx context.Context, c *cli.Conn) {
 	for _, fileID := range in.created {
 		_ = c.DeleteFile(ctx, fileID) // otherwise the file expires
 	}
-	return true
 }

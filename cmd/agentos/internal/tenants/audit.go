@@ -57,7 +57,7 @@ func auditListCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	p.AddFlags(cmd)
-	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as run.create")
+	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as run.create, or all that begin with a word, such as backup")
 	cmd.Flags().StringVar(&f.PrincipalID, "principal", "", "only what this principal has done")
 	cmd.Flags().StringVar(&f.Peer, "peer", "",
 		"only the runs that were offered to this organisation or to an A2A agent at this host, and what the organisation has done here")
