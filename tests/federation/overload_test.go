@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -39,7 +38,10 @@ func overloadFees(t *testing.T, c *couple) {
 		_, text, _ := strings.Cut(string(body), "take ")
 		text, _, _ = strings.Cut(text, `"`)
 		took, _ := time.ParseDuration(text)
-		retry.Wait(r.Context(), nil, took)
+		select {
+		case <-time.After(took):
+		case <-r.Context().Done():
+		}
 		fmt.Fprint(w, `{}`)
 	}))
 	defer bank.Close()
