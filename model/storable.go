@@ -22,8 +22,7 @@ func (g *Gateway) Storable(ctx context.Context, caller Caller, req *ChatRequest,
 	if err != nil {
 		return nil, err
 	}
-	_, reversible := rules.(ReversibleRules)
-	if reversible {
+	if _, reversible := rules.(ReversibleRules); reversible {
 		screened = req
 	}
 	if !files {
@@ -33,7 +32,7 @@ func (g *Gateway) Storable(ctx context.Context, caller Caller, req *ChatRequest,
 	copied.Messages = slices.Clone(screened.Messages)
 	for i := range copied.Messages {
 		m := &copied.Messages[i]
-		if m.Files, err = storableFiles(rules, m.Files, reversible); err != nil {
+		if m.Files, err = g.storableFiles(ctx, caller.Tenant.ID, rules, m.Files); err != nil {
 			return nil, err
 		}
 	}
@@ -41,8 +40,16 @@ func (g *Gateway) Storable(ctx context.Context, caller Caller, req *ChatRequest,
 }
 
 // storableFiles redacts the inline texts among files, and removes the other inline files if the rules refuse them.
-func storableFiles(rules Rules, files []File, reversible bool) (kept []File, err error) {
+// Of an Office file, only the text is kept.
+func (g *Gateway) storableFiles(ctx context.Context, tenantID string, rules Rules, files []File) (kept []File, err error) {
+	_, reversible := rules.(ReversibleRules)
 	for _, f := range files {
+		if f.Inline() {
+			if f, err = g.describeFile(ctx, tenantID, f); err != nil {
+				return nil, err
+			}
+		}
+
 		switch {
 		case !f.Inline():
 		case f.Input() == "":

@@ -15,17 +15,27 @@ var (
 	_ model.OfficeReader = (*Service)(nil)
 )
 
-// Describe implements model.Files. It refuses a file that no model takes.
+// Describe implements model.Files.
 func (s *Service) Describe(ctx context.Context, tenantID, fileID string) (model.File, error) {
+	return s.Readable(ctx, tenantID, fileID)
+}
+
+// Readable describes a file as a model gets it, and refuses a file that no model takes.
+func (s *Service) Readable(ctx context.Context, tenantID, fileID string) (model.File, error) {
 	f, err := AnyType{s}.Describe(ctx, tenantID, fileID)
-	if err == nil && IsOffice(f.MediaType) {
-		f, err = s.Text(ctx, tenantID, fileID)
-		f.Data = nil
-	}
 	if err != nil {
 		return f, err
 	}
-	return f, CheckReadable("file_id", f.Name, f.MediaType)
+	if !IsOffice(f.MediaType) {
+		return f, CheckReadable("file_id", f.Name, f.MediaType)
+	}
+	if err := s.requireOffice(ctx, f.Name); err != nil {
+		return f, err
+	}
+
+	f, err = s.Text(ctx, tenantID, fileID)
+	f.Data = nil
+	return f, err
 }
 
 // Load implements model.Files. It counts as a use of the file.

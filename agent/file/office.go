@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"strings"
 	"sync"
 
@@ -64,100 +65,110 @@ func (s *Service) AsText(ctx context.Context, tenantID string, f model.File) (mo
 	if !IsOffice(f.MediaType) {
 		return f, nil
 	}
+	if err := s.requireOffice(ctx, f.Name); err != nil {
+		return model.File{}, err
+	}
 
 	sum := sha256.Sum256(f.Data)
 	return s.readOffice(ctx, tenantID, f, hex.EncodeToString(sum[:]), func() ([]byte, error) { return f.Data, nil })
+}
+
+// requireOffice refuses an Office file for a model until the upgrade is final. A member of an earlier
+// release could take the run over, and would fail it.
+func (s *Service) requireOffice(ctx context.Context, name string) error {
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return feature.OfficeFiles.Require(r) })
+	if fault.Is(err, fault.UnsupportedCapability) {
+		return fault.Invalid("file_id", "%s can't be read yet. %s", name, fault.Of(err).Message)
+	}
+	return err
 }
 
 // readOffice returns the Office file f as a text. sum is the digest of the bytes that load returns.
 func (s *Service) readOffice(
 	ctx context.Context, tenantID string, f model.File, sum string, load func() ([]byte, error),
 ) (model.File, error) {
+	if s.readDocument == nil {
+		return model.File{}, CheckReadable("file_id", f.Name, f.MediaType)
+	}
+
 	key := officeKey{tenantID, f.MediaType, sum}
-	text, known := s.officeCache.get(key)
+	read, known := s.officeCache.get(key)
 	if !known {
 		var err error
-		if text, err = s.convertOffice(ctx, key, f.Name, load); err != nil {
+		if read, err = s.convertOffice(ctx, key, load); err != nil {
 			return model.File{}, err
 		}
 	}
+	if read.refusal != nil {
+		return model.File{}, fault.Invalid("file_id", "%s can't be read: %v.", f.Name, read.refusal)
+	}
 
 	f.MediaType = OfficeText
-	f.Bytes = int64(len(text))
-	f.Data = []byte(text)
+	f.Bytes = int64(len(read.text))
+	f.Data = []byte(read.text)
 	return f, nil
 }
 
-// convertOffice converts a file when it is its tenant's turn, and keeps the text.
-func (s *Service) convertOffice(ctx context.Context, key officeKey, name string, load func() ([]byte, error)) (string, error) {
-	if s.readDocument == nil {
-		return "", CheckReadable("file_id", name, key.mediaType)
-	}
-
-	// A member of an earlier release could take the run over, and would fail it or send the file itself.
-	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return feature.OfficeFiles.Require(r) })
-	if fault.Is(err, fault.UnsupportedCapability) {
-		return "", fault.Invalid("file_id", "%s can't be read yet. %s", name, fault.Of(err).Message)
-	}
-	if err != nil {
-		return "", err
-	}
-
+// convertOffice converts a file when it is its tenant's turn, and keeps the result.
+func (s *Service) convertOffice(ctx context.Context, key officeKey, load func() ([]byte, error)) (conversion, error) {
 	if !s.officeTurns.Acquire(key.tenantID, ctx.Done()) {
-		return "", ctx.Err()
+		return conversion{}, ctx.Err()
 	}
 	defer s.officeTurns.Release()
-	if text, known := s.officeCache.get(key); known {
-		return text, nil
+	if read, known := s.officeCache.get(key); known {
+		return read, nil
 	}
 
 	content, err := load()
 	if err != nil {
-		return "", err
+		return conversion{}, err
 	}
-	text, err := s.readDocument(ctx, "document"+officeExtension(key.mediaType), content)
-	switch {
-	case ctx.Err() != nil:
-		return "", ctx.Err()
-	case err != nil:
-		return "", fault.Invalid("file_id", "%s can't be read: %v.", name, err)
-	case len(text) > model.MaxFileText:
-		return "", fault.Invalid("file_id", "The text of %s must be at most %d bytes, but has %d; attach a part of the file.",
-			name, model.MaxFileText, len(text))
+	text, refusal := s.readDocument(ctx, "document"+officeExtension(key.mediaType), content)
+	if ctx.Err() != nil {
+		return conversion{}, ctx.Err()
 	}
 
-	text = strings.ReplaceAll(text, "\x00", "") // a peer would take the text for a binary file
-	s.officeCache.put(key, text)
-	return text, nil
+	read := conversion{strings.ReplaceAll(text, "\x00", ""), refusal} // with NUL, a peer would see a binary file
+	if len(text) > model.MaxFileText {
+		read = conversion{refusal: fmt.Errorf("its text must be at most %d bytes, but has %d", model.MaxFileText, len(text))}
+	}
+	s.officeCache.put(key, read)
+	return read, nil
 }
 
 type officeKey struct{ tenantID, mediaType, sum string }
 
-// officeCache has the latest texts, because a run needs a text for each ruleset and each model call.
+// conversion has the text of a file, or why it has none.
+type conversion struct {
+	text    string
+	refusal error
+}
+
+// officeCache has the latest conversions, because a run needs a text for each ruleset and each model call.
 type officeCache struct {
 	mu    sync.Mutex
-	texts map[officeKey]string
+	known map[officeKey]conversion
 	bytes int64
 }
 
-func (c *officeCache) get(key officeKey) (text string, known bool) {
+func (c *officeCache) get(key officeKey) (read conversion, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	text, known = c.texts[key]
-	return text, known
+	read, known = c.known[key]
+	return read, known
 }
 
-// put adds a text, and first empties a cache that is full.
-func (c *officeCache) put(key officeKey, text string) {
+// put adds a conversion, and first empties a cache that is full.
+func (c *officeCache) put(key officeKey, read conversion) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	size := charged(int64(len(text)))
-	if c.texts == nil || c.bytes+size > maxOfficeCache {
-		c.texts = make(map[officeKey]string)
+	size := charged(int64(len(read.text)))
+	if c.known == nil || c.bytes+size > maxOfficeCache {
+		c.known = make(map[officeKey]conversion)
 		c.bytes = 0
 	}
-	c.texts[key] = text
+	c.known[key] = read
 	c.bytes += size
 }

@@ -15,6 +15,7 @@ type Files interface {
 	ownership.Owners
 	model.Files
 	model.OfficeReader
+	Readable(ctx context.Context, tenantID, fileID string) (model.File, error)
 	Text(ctx context.Context, tenantID, fileID string) (model.File, error)
 	Create(ctx context.Context, by tenancy.Actor, u file.Upload) (f *file.File, replayed bool, index uint64, err error)
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)

@@ -34,6 +34,16 @@ func withFile(fileID string) client.RunCreate {
 	return client.RunCreate{Input: client.Text{Type: "messages", Messages: []client.InputMessage{{Role: "user", Content: parts}}}}
 }
 
+// stopRedacting removes the ruleset of a route.
+func stopRedacting(t *testing.T, at *client.Client, routeID string) {
+	t.Helper()
+	route := result(at.GetRoute(t.Context(), routeID))(t)
+	route.Redact = ""
+	route.RestoreValues = false
+	route.Explicit.Redact = true
+	result(at.PutRoute(t.Context(), route.ID, *route))(t)
+}
+
 // Models and rulesets get the text of an Office file, and a redacting route sends only that text.
 //
 // Requirements: B4, P5.
@@ -46,11 +56,7 @@ func TestOfficeFiles(t *testing.T) {
 	p.acme.put(t, "agt_own", hostedRef)
 	p.buy(t, "agt_redacted", hostedRef, client.OfferUse{})
 	p.buy(t, "agt_plain", hostedRef, client.OfferUse{})
-	route := result(p.acme.GetRoute(t.Context(), "rte_globex_agt_plain"))(t)
-	route.Redact = ""
-	route.RestoreValues = false
-	route.Explicit.Redact = true
-	result(p.acme.PutRoute(t.Context(), route.ID, *route))(t)
+	stopRedacting(t, p.acme.Client, "rte_globex_agt_plain")
 
 	// The paragraph is longer than a passage, and every cut would split a value or lose a space.
 	half := len(annAddress) / 2
@@ -143,6 +149,27 @@ func TestOfficeFiles(t *testing.T) {
 					t.Errorf("%s at %s: got the error %v and %.500s, want the file's text", model, c.path, err, jsonOf(t, answer))
 				}
 			}
+		}
+	})
+
+	t.Run("a stored response", func(t *testing.T) {
+		p.acme.putRuleset(t, "pol_marks", `"redact":["email"]`)
+		result(p.acme.UpdateTenant(t.Context(), tenant, client.TenantUpdate{DefaultPolicyID: client.Some("pol_marks")}))(t)
+
+		encoded := base64.StdEncoding.EncodeToString(wordFile(t, "The claimant is "+annAddress))
+		result(0, p.acme.send(t, "POST", "/v1/responses", `{"model":"openai/gpt-4o","store":true,
+			"input":[{"role":"user","content":[{"type":"input_file","filename":"stored.docx","file_data":%q}]}]}`, encoded))(t)
+
+		var export strings.Builder
+		result(0, p.acme.ExportTenant(t.Context(), tenant, &export))(t)
+		var stored string
+		for line := range strings.Lines(export.String()) {
+			if strings.Contains(line, "stored.docx") && strings.Contains(line, "media_type") {
+				stored += line
+			}
+		}
+		if !strings.Contains(stored, "text/markdown") || strings.Contains(stored, docxType) {
+			t.Errorf("got the stored input %.2000s, want only the file's text", stored)
 		}
 	})
 }

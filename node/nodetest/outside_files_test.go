@@ -88,6 +88,7 @@ func TestOutsideAgent_FileTypes(t *testing.T) {
 	result(m.seller.PutTool(ctx, outsideTool, client.Tool{Kind: "a2a", Config: config}))(t)
 	m.sell(t, client.NewOffer{AgentID: "agt_sheets", ToolID: outsideTool})
 	m.sell(t, client.NewOffer{AgentID: "agt_model", ModelRef: "builtin/echo-1"})
+	stopRedacting(t, m.buyer, "rte_globex_agt_sheets") // or only the sheet's text would be sent
 	withFile := func(at *client.Client, name string) client.RunCreate {
 		f := result(at.CreateFile(ctx, name, []byte("PK\x03\x04\x00\xff\xfe\x81")))(t)
 		return client.RunCreate{Input: client.Text{Type: "messages", Messages: []client.InputMessage{{
@@ -114,8 +115,8 @@ func TestOutsideAgent_FileTypes(t *testing.T) {
 		}
 	}
 	wantError(awaitRun(t, m.buyer, m.order(t, "agt_sheets", withFile(m.buyer, "all.zip")), ended), "accepts only")
-	wantError(awaitRun(t, m.buyer, m.order(t, "agt_model", withFile(m.buyer, "plan.xlsx")), ended), "unsupported type")
-	if _, err := m.seller.CreateRun(ctx, "agt_model", withFile(m.seller, "plan.xlsx")); !client.Is(err, fault.InvalidRequest) {
+	wantError(awaitRun(t, m.buyer, m.order(t, "agt_model", withFile(m.buyer, "plan.ods")), ended), "unsupported type")
+	if _, err := m.seller.CreateRun(ctx, "agt_model", withFile(m.seller, "plan.ods")); !client.Is(err, fault.InvalidRequest) {
 		t.Errorf("a run of a model with a sheet: got %v, want invalid_request", err)
 	}
 }

@@ -62,7 +62,8 @@ var loadCases = map[string]func(r *repository){
 		} {
 			r.load("a.csv", saved, `"written": 0,`, `"unchanged": 1,`)
 		}
-		r.load("b.csv", "\xd6\xe5\xed\xe0;\xd2\xee\xe2\xe0\xf0", "add --charset")
+		r.write("kb/b.csv", "\xd6\xe5\xed\xe0;\xd2\xee\xe2\xe0\xf0")
+		r.run(1, "memory load kb kb", "add --charset")
 		r.run(0, "memory load kb kb --charset windows-1251")
 		r.stored("Цена | Товар", 1)
 	},

@@ -47,7 +47,8 @@ func (s *Service) loadTexts(ctx context.Context, f *Forward) ([]string, error) {
 	texts := placeholder.CallersTexts(&f.Input)
 	for _, fileID := range f.Input.FileIDs() {
 		text, err := s.files.Text(ctx, f.TenantID, fileID)
-		if err != nil && !fault.Is(err, fault.NotFound) {
+		hasNone := fault.Is(err, fault.NotFound) || fault.Is(err, fault.InvalidRequest)
+		if err != nil && !hasNone {
 			return texts, err
 		}
 		texts = append(texts, string(text.Data))

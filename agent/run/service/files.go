@@ -40,7 +40,7 @@ func (s *Service) checkFiles(ctx context.Context, a *CreateArgs, in *run.Input) 
 			return f, err
 		}
 
-		text, err := s.files.Text(ctx, a.TenantID, fileID)
+		text, err := s.files.Readable(ctx, a.TenantID, fileID)
 		return &file.File{Name: text.Name, MediaType: text.MediaType, Bytes: text.Bytes}, err
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/api/internal/request"
 	"github.com/nexixai/agentos/model"
@@ -110,18 +111,21 @@ func (h Handler) offerTenant(read storage.Read, offer *registry.Capabilities) er
 		return nil
 	}
 
-	agents, next, index, err := h.services.Catalog.ListAgents(
-		h.Context(), read, h.Auth.TenantID, "", registry.MaxListed)
+	list := func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]agent.Agent, string, uint64, error) {
+		page, next, index, err := h.services.Catalog.ListAgents(ctx, r, tenantID, cursor, limit)
+		h.Index = index
+		return page, next, index, err
+	}
+	agents, more, err := tenancy.First(h.Context(), read, h.Auth.TenantID, registry.MaxListed, list)
 	if err != nil {
 		return err
 	}
-	h.Index = index
 
 	offer.Agents = make([]registry.AgentOffered, len(agents))
 	for i := range agents {
 		offer.Agents[i] = registry.AgentOffered{ID: agents[i].ID, Version: agents[i].Version}
 	}
-	if next != "" {
+	if more {
 		offer.AgentsOmittedFor = []string{h.Auth.TenantID}
 	}
 

@@ -2448,7 +2448,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/WebhookAnswer"}
               examples:
-                webhook: {externalValue: examples/webhooks-get.response.json}
+                webhook: {externalValue: examples/webhooks-resume.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}

@@ -173,7 +173,7 @@ func (p *partners) usage(t *testing.T, c *console) {
 	c.click(`.tabs a[href*="month="]`)
 	c.await(`location.search.startsWith("?month=")`)
 	c.has("#organizations", "Runs of globex, executed on this cluster", "Our runs, bought from globex", "$0.25")
-	eval[bool](c.tab, `fetch(document.querySelector("[formaction]").formAction + location.search).then(a => a.text()).then(csv => window.csv = csv) !== null`)
+	eval[bool](c.tab, `fetch(document.querySelector("a[download]").href).then(a => a.text()).then(csv => window.csv = csv) !== null`)
 	c.await(`window.csv !== undefined`)
 	if csv := eval[string](c.tab, `window.csv`); !strings.Contains(csv, "organization") || !strings.Contains(csv, "peer/globex") {
 		t.Errorf("the CSV is\n%s", csv)
