@@ -236,6 +236,7 @@ func runRows() []verdictRow {
 	inCall := occurrence{in: event.ModelCompleted, err: timedOut, called: true}
 	byDefault := occurrence{in: event.RunFailed, err: timedOut, defaultTimeout: true}
 	noWorker := occurrence{in: event.RunFailed, err: timedOut, unreachable: true}
+	tooLate := loop.ErrorOf(like(fault.RateLimited, "limit", run.BacklogLimit))
 
 	// The origin ends these runs itself, and replaces them under on_lost, or has already done so.
 	lostPeer := func(reason string) occurrence {
@@ -247,6 +248,7 @@ func runRows() []verdictRow {
 		{"that timeout in a model call", inCall, verdicts{"fee", "", "", "streak"}},
 		{"the seller's timeout", byDefault, verdicts{"counted", "seller", "replaced", ""}},
 		{"a timeout without a tool worker", noWorker, verdicts{"free", both, "replaced", "buyer"}},
+		{"too little time after a wait", ofRun(tooLate), verdicts{"free", "seller", "replaced", ""}},
 		{"the step limit", ofRun(loop.StepLimit(plan)), verdicts{"fee", "", "", ""}},
 		{"the output schema", ofRun(loop.Misfit()), verdicts{"fee", "", "", ""}},
 		{"a revoked peering", lostPeer("peering_revoked"), verdicts{"free", both, "replaced", ""}},

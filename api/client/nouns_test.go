@@ -103,6 +103,7 @@ func differences() []string {
 		// A released anonymous struct can't gain fields. See TestQuotas, and Run.ReplacedBy.
 		"Quotas*.runs.max_waiting_runs", "Quotas*.storage.max_file_bytes", "Delivery.data.replaced_by",
 		"Delivery.data.root_run_id", "Delivery.data.needs",
+		"Backend.failing_models",    // a slice would break the programs that compare two of them
 		"RunCreate.idempotency_key", // sent as a header
 	}
 }

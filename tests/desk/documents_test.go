@@ -41,7 +41,8 @@ func TestDocuments(t *testing.T) {
 	if err := os.Symlink("../private.txt", filepath.Join(r.dir, "docs", "link.txt")); err != nil {
 		t.Fatal(err)
 	}
-	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: ", "skipped logo.png", "skipped cyrillic.txt: line 1 contains bytes that are not UTF-8", "points outside the directory")...)
+	r.run(1, load, append(counts(4, 0, 0), "skipped scan.pdf: ", "skipped logo.png", "skipped cyrillic.txt: line 1 contains bytes that are not UTF-8", "points outside the directory")...)
+	r.remove("docs/cyrillic.txt") // the other skipped files don't fail a load
 	if got := search("returns zebra secret"); strings.Count(got, `"source":`) != 3 || !strings.Contains(got, `"source":"b/faq.md","title":"Returns"`) {
 		t.Errorf("%s", got)
 	}
@@ -61,7 +62,8 @@ func TestDocuments(t *testing.T) {
 	}
 	r.run(0, "memory unload notes --metadata team=b --yes-really --output json", counts(0, 0, 4)...)
 	r.write("docs/wide.txt", "\xd6\xe5\xed\xe0")
-	r.run(0, load+" --prune", append(counts(0, 1, 0), "still return the previously loaded content of wide.txt")...)
+	r.run(1, load+" --prune", append(counts(0, 1, 0), "still return the previously loaded content of wide.txt")...)
+	r.remove("docs/wide.txt")
 	r.write("empty/.keep", "")
 	r.run(2, "memory load notes empty --prune", "no text documents found")
 
