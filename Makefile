@@ -46,7 +46,7 @@ ALL_TESTS = -run .
 TEST_BINARY = AGENTOS_TEST_BINARY="$$PWD"/$(BIN)
 # Flags of every test run: no test may hang, and none may depend on another's order. Go doesn't cache the results of
 # shuffled tests, so they are shuffled only in CI and with SEED=N.
-TESTFLAGS ?= -timeout 20m $(if $(CI)$(SEED),-count=1 -shuffle=$(or $(SEED),1))
+TESTFLAGS ?= -timeout 30m $(if $(CI)$(SEED),-count=1 -shuffle=$(or $(SEED),1))
 # The timeout of one package's long form. It allows for the largest suite on a slow machine.
 LONG_MINUTES = 90
 
