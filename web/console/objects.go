@@ -217,7 +217,11 @@ func (o *objects) omitted() []string {
 
 // blank shows the form for a new object.
 func (o *objects) blank(q *request) error {
-	if err := q.ui().Need(o.writes); err != nil {
+	need := q.ui().Need
+	if strings.HasPrefix(o.kind.Path, "/v1/admin/") {
+		need = q.ui().NeedAdminAPI
+	}
+	if err := need(o.writes); err != nil {
 		return err
 	}
 	if q.rights().Restricted() { // such a reader defines nothing, whatever its scopes
