@@ -31,11 +31,13 @@ func (in *Text) LastText() string {
 	if in == nil {
 		return ""
 	}
-	texts := []string{in.Text}
-	if n := len(in.Messages); n > 0 {
-		for _, part := range in.Messages[n-1].Content {
-			texts = append(texts, part.Text)
-		}
+	if len(in.Messages) == 0 {
+		return in.Text
+	}
+
+	var texts []string // without in.Text, in which a node repeats them
+	for _, part := range in.Messages[len(in.Messages)-1].Content {
+		texts = append(texts, part.Text)
 	}
 	return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "\n")
 }

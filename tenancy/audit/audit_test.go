@@ -265,7 +265,8 @@ func TestList(t *testing.T) {
 		"action":     {audit.Filter{Action: "run.cancel"}, []uint64{2, 5, 8}},
 		"family":     {audit.Filter{Action: "run.", Newest: true}, []uint64{10, 8, 7, 5, 4, 2, 1}},
 		"first word": {audit.Filter{Action: "run"}, []uint64{1, 2, 4, 5, 7, 8, 10}},
-		"no family":  {audit.Filter{Action: "ru"}, nil},
+		"beginning":  {audit.Filter{Action: "ru"}, []uint64{1, 2, 4, 5, 7, 8, 10}},
+		"no family":  {audit.Filter{Action: "cancel"}, nil},
 		"from to":    {audit.Filter{From: at(3), To: at(6)}, []uint64{3, 4, 5}},
 		"none":       {audit.Filter{From: at(100)}, nil},
 	} {

@@ -91,8 +91,12 @@ func TestConsole_FileEntrances(t *testing.T) {
 	}
 	e.has("main a.tag[download]", "roadmap.pptx")
 
+	e.conversation(documentSamples+"lamp.docx", "")
 	e.open("conversations/reading")
-	e.has(".chat", "stock.csv", "dates.xlsx")
+	e.has(".chat a.tag", "lamp.docx")
+	if got := e.text(".chat .is-user:has(a.tag) pre"); got != "Read this." {
+		t.Errorf("got the message %q, want its text once", got)
+	}
 	e.review("conversation-files", false)
 	e.open("files")
 	e.review("files", false)
