@@ -83,6 +83,7 @@ func (b *bench) measures() []measure {
 		{"formats", b.formats, false},
 		{"stored", b.storedResponses, false},
 		{"routed", b.routedRuns, false},
+		{"across", b.across, false},
 		{"limits", b.limits, false},
 		{"failover", b.failover, false},
 		{"parties", b.parties, false},

@@ -18,7 +18,7 @@ func forResult(o order) order {
 // result measures a run whose caller only wants the result. A build that ignores Prefer needs the events.
 func (l *loader) result(c *conn) (time.Duration, error) {
 	begun := time.Now()
-	status, body, err := c.do("POST", l.Path, l.Key, []byte(l.Body))
+	status, body, err := c.do("POST", l.Path, l.Key, l.saltedBody())
 	switch {
 	case err != nil:
 	case status != 201:

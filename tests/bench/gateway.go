@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -109,8 +108,7 @@ func (b *bench) chatOrder(addr, key, model string, kilobytes int) order {
 // chat sends one chat call with a fresh salt.
 func (l *loader) chat(c *conn) (time.Duration, error) {
 	begun := time.Now()
-	salt := strconv.AppendInt(nil, begun.UnixNano(), 36)
-	status, body, err := c.do("POST", l.Path, l.Key, bytes.ReplaceAll([]byte(l.Body), []byte(saltMark), salt))
+	status, body, err := c.do("POST", l.Path, l.Key, l.saltedBody())
 	if err == nil && (status != 200 || !bytes.Contains(body, []byte("Done."))) {
 		err = fmt.Errorf("chat: status %d: %.500s", status, body)
 	}

@@ -29,10 +29,11 @@ type order struct {
 	Watch       string // path prefix of a run, for streams
 	Connections int
 	Seconds     float64
-	Each        int  // if set, each connection stops after this many operations
-	MayLose     bool // for streams: the build is known to lose deltas
-	Frames      int  // for fan: expected number of frames
-	Publish     int  // for fan: number of frames to publish to the hub once all are watching
+	Pause       time.Duration // after each operation
+	Each        int           // if set, each connection stops after this many operations
+	MayLose     bool          // for streams: the build is known to lose deltas
+	Frames      int           // for fan: expected number of frames
+	Publish     int           // for fan: number of frames to publish to the hub once all are watching
 }
 
 // result is the result of a load process, sent as JSON on its standard output.
@@ -112,6 +113,7 @@ func (l *loader) each(once func(*conn) (time.Duration, error)) {
 					continue
 				}
 				took = append(took, d)
+				time.Sleep(l.Pause)
 			}
 			l.mu.Lock()
 			defer l.mu.Unlock()
@@ -124,6 +126,12 @@ func (l *loader) each(once func(*conn) (time.Duration, error)) {
 		})
 	}
 	wg.Wait()
+}
+
+// saltedBody returns the order's body with a new value for saltMark, so that no cache knows the body.
+func (l *loader) saltedBody() []byte {
+	salt := strconv.AppendInt(nil, time.Now().UnixNano(), 36)
+	return bytes.ReplaceAll([]byte(l.Body), []byte(saltMark), salt)
 }
 
 // post sends one POST and reads the response.

@@ -20,6 +20,7 @@ const (
 	chatModel   = "chat"   // answers at once
 	smallModel  = "small"  // the same, with a context of 16,000 tokens
 	threeModel  = "three"  // calls the first tool once, then answers
+	pacedModel  = "paced"  // the same, and takes pacedTime for each answer
 	loopModel   = "loop"   // calls the first tool loopTurns times, with loopBytes of arguments
 	streamModel = "stream" // streams streamTokens tokens, one every streamPause
 	slowModel   = "slow"   // never answers
@@ -28,6 +29,7 @@ const (
 )
 
 const (
+	pacedTime    = 600 * time.Millisecond
 	loopTurns    = 20
 	loopBytes    = 4 << 10
 	streamTokens = 100
@@ -45,13 +47,17 @@ func (f *fakeModels) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/models", func(w http.ResponseWriter, _ *http.Request) {
 		list := []string{fmt.Sprintf(`{"id":%q,"object":"model","max_model_len":16000}`, smallModel)}
-		for _, name := range []string{chatModel, threeModel, loopModel, streamModel, slowModel, countedModel} {
+		for _, name := range []string{chatModel, threeModel, pacedModel, loopModel, streamModel, slowModel, countedModel} {
 			list = append(list, fmt.Sprintf(`{"id":%q,"object":"model","max_model_len":1000000}`, name))
 		}
 		w.Header().Set("Content-Type", "application/json")
 		fmt.Fprintf(w, `{"object":"list","data":[%s]}`, strings.Join(list, ","))
 	})
 	mux.HandleFunc("POST /v1/chat/completions", f.complete)
+	mux.HandleFunc("POST /paced", func(w http.ResponseWriter, _ *http.Request) { // a tool
+		time.Sleep(pacedTime)
+		fmt.Fprint(w, `{"text":"hello"}`)
+	})
 	mux.HandleFunc("GET /held", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, f.held.Load()) })
 	return mux
 }
@@ -63,7 +69,14 @@ func (f *fakeModels) complete(w http.ResponseWriter, r *http.Request) {
 	}
 	out := completion{w: w, streamed: bytes.Contains(body, []byte(`"stream":true`)), inputTokens: len(body) / 4}
 	results := bytes.Count(body, []byte(`"role":"tool"`))
-	switch name := field(body, `"model":"`); {
+
+	name := field(body, `"model":"`)
+	if name == pacedModel {
+		time.Sleep(pacedTime)
+		name = threeModel
+	}
+
+	switch {
 	case name == threeModel && results < 1:
 		out.toolCall(f.calls.Add(1), field(body, `"function":{"name":"`), "hello")
 	case name == loopModel && results < loopTurns:

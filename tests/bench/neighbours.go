@@ -31,7 +31,8 @@ func (b *bench) neighbours() {
 		{"lists", "GET", "/v1/memory/large", nil, 200},
 		{"prompts of prose", "POST", "/v1/chat/completions", builtinChat(strings.Repeat("a word ", 140_000)), 400},
 		{"prompts of addresses", "POST", "/v1/chat/completions", builtinChat(strings.Repeat("a@b.co ", 140_000)), 400},
-		{"uploads", "PUT", "/v1/memory/large/k0", harness.JSON(`{"value":%q}`, strings.Repeat("x", 250<<10)), 200},
+		{"uploads of files", "POST", "/v1/files?name=a.json", harness.JSON(`{"text":%q}`, strings.Repeat("x", 500<<10)), 201},
+		{"uploads of values", "PUT", "/v1/memory/large/k0", harness.JSON(`{"value":%q}`, strings.Repeat("x", 250<<10)), 200},
 	}
 
 	for _, build := range b.builds() {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"sync"
 	"syscall"
@@ -53,6 +52,10 @@ func (b *bench) installPeers(dir string) {
 	}
 
 	b.command(dir, "npm", "ci", "--silent", "--ignore-scripts")
+	if b.only == "across" { // it needs only Restate
+		return
+	}
+
 	b.command(filepath.Join(source, "dbos"), "go", "build", "-o", filepath.Join(dir, "dbos"), ".")
 	b.liteLLMProgram()
 	b.command(root, "go", "mod", "download") // some measures compile tests, whose modules a build doesn't fetch
@@ -124,14 +127,19 @@ func (b *bench) launchPeer(env []string, argv ...string) (cmd *exec.Cmd, stop fu
 // startPeer is launchPeer, and waits until the program listens at addr.
 func (b *bench) startPeer(addr string, env []string, argv ...string) (stop func()) {
 	cmd, stop := b.launchPeer(env, argv...)
+	b.awaitPeer(cmd, addr)
+	return stop
+}
+
+// awaitPeer waits until a launched program listens at addr.
+func (b *bench) awaitPeer(cmd *exec.Cmd, addr string) {
 	if !harness.Poll(2*time.Minute, 100*time.Millisecond, func() bool {
 		c, err := net.Dial("tcp", addr)
 		return err == nil && c.Close() == nil
 	}) {
 		text, _ := os.ReadFile(filepath.Join(cmd.Dir, "output"))
-		b.stage.Fatalf("%s does not listen at %s:\n%s", argv[0], addr, text)
+		b.stage.Fatalf("%s does not listen at %s:\n%s", cmd.Args[0], addr, text)
 	}
-	return stop
 }
 
 // gatewayPeers starts the gateways of Portkey and LiteLLM, which apply no policy. peersFor returns them
@@ -164,16 +172,7 @@ func (b *bench) workflowPeers(connections int) (peers []*peer, stop func()) {
 	if b.peerDir == "" {
 		return nil, func() {}
 	}
-	service, port := b.freeAddress()
-	stopService := b.startPeer(service, []string{"RESTATE_LOGGING=ERROR"},
-		"node", filepath.Join(b.peerDir, "restate.mjs"), port, b.modelServer())
-	const ingress, admin = "127.0.0.1:8080", "127.0.0.1:9070" // Restate's defaults, free in the namespace
-	arch := map[string]string{"amd64": "x64", "arm64": "arm64"}[runtime.GOARCH]
-	stopRestate := b.startPeer(ingress, []string{"RESTATE_DISABLE_TELEMETRY=true", "RESTATE_LOG_FILTER=warn"},
-		filepath.Join(b.peerDir, "node_modules/@restatedev/restate-server-linux-"+arch, "bin/restate-server"))
-	client := harness.NewClient("http://"+admin, "")
-	defer client.Close()
-	client.Want(b.stage, 201, "POST", "/deployments", harness.JSON(`{"uri":"http://%s"}`, service))
+	restate := b.startRestate("")
 
 	dbos, _ := b.freeAddress()
 	url := fmt.Sprintf("postgres://agentos@127.0.0.1:%d/postgres", harness.StartPostgres(b.stage).Port)
@@ -185,10 +184,9 @@ func (b *bench) workflowPeers(connections int) (peers []*peer, stop func()) {
 			Connections: connections, Seconds: b.seconds,
 		}
 	}
-	peers = []*peer{b.warm("Restate", at(ingress)), b.warm("DBOS", at(dbos))}
+	peers = []*peer{b.warm("Restate", at(restate.ingress)), b.warm("DBOS", at(dbos))}
 	return peers, func() {
-		stopRestate()
-		stopService()
+		restate.stop()
 		stopDBOS()
 	}
 }

@@ -47,6 +47,18 @@ func (b *bench) testBinary(pkg string) string {
 	return out
 }
 
+// cli runs the command line against a cluster.
+func (b *bench) cli(binary string, at *harness.Cluster, key string, args ...string) {
+	dir := b.stage.TempDir()
+	b.check(os.WriteFile(filepath.Join(dir, "key"), []byte(key), 0o600))
+
+	env := []string{"AGENTOS_API_URL=" + at.Nodes[0].URL(), "AGENTOS_KEY_FILE=key"}
+	out := harness.Command(b.stage, time.Minute, dir, env, append([]string{binary}, args...)...)
+	if out.Code != 0 {
+		b.stage.Fatalf("agentos %v: %+v", args, out)
+	}
+}
+
 // serve starts a baseline server and returns its address and PID.
 func (b *bench) serve(role string, args ...string) (addr string, pid int) {
 	cmd := child(role, args...)

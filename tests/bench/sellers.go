@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -144,26 +143,14 @@ func (s *sale) open(c, buyers *harness.Cluster) {
 	invited := s.buyer.Root.Want(s.stage, 201, "POST", "/v1/federation/peerings", `{}`)
 	s.seller.Root.Want(s.stage, 201, "POST", "/v1/federation/peerings",
 		harness.JSON(`{"token":%q,"expect_fingerprint":%q}`, invited.Str("token"), invited.Str("peering.fingerprints.ours")))
-	s.cli(c, c.AdminKey(s.stage), "offers", "put", soldAgent, "--tenant", s.seller.ID, "--to", "acme/"+s.buyer.ID,
+	s.cli(s.binary, c, c.AdminKey(s.stage), "offers", "put", soldAgent, "--tenant", s.seller.ID, "--to", "acme/"+s.buyer.ID,
 		"--per-run", fmt.Sprint(saleFeeUSD))
-	s.cli(buyers, s.buyer.Key, "offers", "use", c.Organization+"/"+soldAgent)
+	s.cli(s.binary, buyers, s.buyer.Key, "offers", "use", c.Organization+"/"+soldAgent)
 
 	s.buyer.Want(s.stage, 201, "PUT", "/v1/tools/tool.buy", harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":%q}}}`, soldAgent))
 	s.buyer.Want(s.stage, 201, "PUT", "/v1/agents/agt_parent", `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.buy"]}}`)
 	s.buyer.Want(s.stage, 201, "PUT", "/v1/schedules/sch_pay", harness.JSON(
 		`{"schedule":{"cron":"0 0 1 1 *","run_request":{"agent_id":%q,%s}}}`, soldAgent, s.request(payText)))
-}
-
-// cli runs the command line against a cluster.
-func (s *sale) cli(at *harness.Cluster, key string, args ...string) {
-	dir := s.stage.TempDir()
-	s.check(os.WriteFile(filepath.Join(dir, "key"), []byte(key), 0o600))
-
-	env := []string{"AGENTOS_API_URL=" + at.Nodes[0].URL(), "AGENTOS_KEY_FILE=key"}
-	out := harness.Command(s.stage, time.Minute, dir, env, append([]string{s.binary}, args...)...)
-	if out.Code != 0 {
-		s.stage.Fatalf("agentos %v: %+v", args, out)
-	}
 }
 
 const payText = "/call tool.pay {}"
