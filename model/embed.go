@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/memo"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -66,6 +67,7 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 	}
 	var blocked error
 	c.req.Texts, c.outcome, blocked = rules.Texts(asked.Texts, "input.texts")
+	turns.FromContext(ctx).Reset() // as in govern
 	if !explain {
 		g.o.Observer.Governed(c.outcome)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/memo"
+	"github.com/nexixai/agentos/internal/turns"
 )
 
 // File is a file that belongs to a message: an image, a PDF or a text. Before a provider gets a message, texts have become part of its
@@ -227,6 +228,8 @@ func (g *Gateway) RulesOf(ctx context.Context, caller Caller) (Rules, error) {
 
 // govern applies the rules to a request, with the texts of its files.
 func (g *Gateway) govern(ctx context.Context, caller Caller, rules Rules, asked *ChatRequest) (*ChatRequest, PolicyOutcome, error) {
+	defer turns.FromContext(ctx).Reset() // counting takes turns of its own, and the model's answer needs none
+
 	asked, err := g.describeFiles(ctx, caller, asked)
 	if err != nil {
 		return nil, PolicyOutcome{}, err

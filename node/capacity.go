@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"math"
+	"os"
 	"runtime/debug"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -26,8 +27,9 @@ const (
 
 // memoryLimit returns the memory that this node may use, in bytes.
 func (n *Node) memoryLimit() int64 {
-	if limit := debug.SetMemoryLimit(-1); n.o.OwnsProcess && limit != math.MaxInt64 {
-		return limit // GOMEMLIMIT may have set it
+	byEnvironment := n.o.OwnsProcess && os.Getenv("GOMEMLIMIT") != ""
+	if limit := debug.SetMemoryLimit(-1); byEnvironment && limit != math.MaxInt64 {
+		return limit
 	}
 	return cmp.Or(int64(n.o.MemoryLimit), memoryLimit("/"), assumedMemory)
 }

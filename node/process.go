@@ -45,6 +45,9 @@ func raiseOpenFiles() (uint64, error) {
 	return uint64(limit.Cur), nil
 }
 
+// programMemory is the part of the resident memory that Go's limit doesn't count, which is mostly the program's code.
+const programMemory = 96 << 20
+
 // tuneMemory configures the garbage collector from the options, except where GOGC or GOMEMLIMIT is set.
 func tuneMemory(o Options, log *zap.Logger) {
 	if os.Getenv("GOGC") == "" {
@@ -58,6 +61,7 @@ func tuneMemory(o Options, log *zap.Logger) {
 		limit = memoryLimit("/")
 	}
 	if limit > 0 {
+		limit -= min(limit/6, programMemory)
 		debug.SetMemoryLimit(limit)
 		log.Info("Go runtime memory limit set", zap.Stringer("bytes", Bytes(limit)))
 	}

@@ -207,7 +207,7 @@ var sections = []struct {
 		{Name: "disk-floor", Default: "256MiB", most: 1 << 62, Doc: "Free disk space below which new work is refused."},
 		{
 			Name: "memory-limit", Local: true, Default: "0", most: 1 << 62,
-			Doc: "Soft limit of the Go heap. 0 means 90 % of the cgroup's limit, or half of the machine's memory if there is none. GOMEMLIMIT overrides it.",
+			Doc: "Soft limit of the node's memory. 0 means 90 % of the cgroup's limit, or half of the machine's memory if there is none. GOMEMLIMIT overrides it.",
 		},
 		{Name: "gc-percent", Default: "400", least: 10, most: 10_000, Doc: "How much the heap may grow between two garbage collections, in percent. GOGC overrides it."},
 	}},

@@ -1,5 +1,5 @@
 // Package turns lets long computations use only some of a node's processors, and serves the waiting
-// tenants in turn. Counting tokens, ranking, redaction and large reads of the store share one Queue.
+// tenants in turn. Counting tokens, ranking, redaction, large bodies and large reads share one Queue.
 package turns
 
 import (

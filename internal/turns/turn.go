@@ -34,8 +34,11 @@ type Turn struct {
 type turnKey struct{}
 
 // Begin returns the Turn of a new computation, and a context that carries the Turn. The caller must end
-// the Turn. Once ctx has ended, the Turn waits for nothing.
+// the Turn. Once ctx has ended, the Turn waits for nothing. A Turn that ctx already carries is reset, so
+// that a computation doesn't wait for its own slot.
 func (q *Queue) Begin(ctx context.Context, tenantID string) (context.Context, *Turn) {
+	FromContext(ctx).Reset()
+
 	t := &Turn{queue: q, tenantID: tenantID, done: ctx.Done()}
 	return context.WithValue(ctx, turnKey{}, t), t
 }
@@ -98,6 +101,19 @@ func (t *Turn) Finish() {
 func (t *Turn) pause() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.release()
+}
+
+// Reset releases the slot after a long part of the computation, which then counts as short again.
+func (t *Turn) Reset() {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.read = 0
+	t.long = false
 	t.release()
 }
 

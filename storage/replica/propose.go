@@ -10,11 +10,15 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/storage"
 )
 
-// Do implements storage.Store.
+// Do implements storage.Store. A caller keeps its turn until its command has been committed, so that few large
+// commands are queued before those of other tenants.
 func (s *Store) Do(ctx context.Context, cmd storage.Command) (any, uint64, error) {
+	defer turns.FromContext(ctx).End()
+
 	o, err := s.propose(ctx, cmd, false)
 	if err != nil {
 		return nil, 0, err

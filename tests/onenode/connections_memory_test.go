@@ -105,7 +105,7 @@ func TestConnectionsMemory(t *testing.T) {
 	for _, machine := range []struct {
 		mib, limitMiB int64
 		connections   int
-	}{{2048, 1843, 1000}} {
+	}{{2048, 1843, 1000}, {512, 460, 128}} {
 		t.Run(fmt.Sprint(machine.mib, "MiB"), func(t *testing.T) {
 			c := harness.NewCluster(t, suite.Binary(t), new(harness.Starter), 1,
 				"--session-ttl=1m", fmt.Sprintf("--memory-limit=%dMiB", machine.limitMiB))

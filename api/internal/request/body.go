@@ -96,6 +96,7 @@ func (c *Call) Decode(raw []byte, v any) error {
 }
 
 // RawBody reads the whole body, up to the route's size limit, and reserves the memory for decoding it.
+// A large body is handled in turn with other long computations.
 func (c *Call) RawBody() ([]byte, error) {
 	if kind := c.Request.Header.Get("Content-Type"); kind != "" && kind != "application/json" {
 		media, _, err := mime.ParseMediaType(kind)
@@ -124,6 +125,10 @@ func (c *Call) RawBody() ([]byte, error) {
 	buf = bytes.TrimPrefix(buf, []byte("\ufeff")) // RFC 8259, section 8.1, allows to ignore the byte order mark
 	if err := c.HoldValues(c.bodySender(), buf); err != nil {
 		return nil, err
+	}
+
+	if len(buf) > smallBody {
+		c.takeTurn()
 	}
 	return buf, nil
 }

@@ -79,8 +79,10 @@ type Call struct {
 	large     bodyReservation // of Node.LargeBodies
 	medium    bodyReservation // of Node.MediumBodies
 
-	// turn is set if the request only reads: see OnlyReads.
+	// turn is set if the request only reads, or has a large body.
 	turn *turns.Turn
+	// onlyReads is set by OnlyReads.
+	onlyReads bool
 
 	// The state of a put.
 
