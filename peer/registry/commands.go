@@ -117,7 +117,7 @@ func find[T any](r storage.Reader, key, missing string, args ...any) (v T, err e
 	if raw == nil {
 		return v, fault.New(fault.NotFound, missing, args...)
 	}
-	found, err := jsonkv.DecodeRecentLarge[T](key, raw)
+	found, err := jsonkv.DecodeRecent[T](key, raw)
 	return *found, err
 }
 

@@ -136,7 +136,7 @@ func searchRecords(r storage.Reader, local bool, texts ...string) (found []Peeri
 			return true
 		}
 		var p *Peering
-		if p, bad = jsonkv.DecodeRecentLarge[Peering](key, raw); bad == nil {
+		if p, bad = jsonkv.DecodeRecent[Peering](key, raw); bad == nil {
 			found = append(found, *p)
 		}
 		return bad == nil

@@ -5,6 +5,7 @@ package jsonkv
 import (
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/nexixai/agentos/storage"
 )
@@ -20,8 +21,14 @@ func Get(r storage.Reader, key string, v any) (found bool, err error) {
 	return err == nil, err
 }
 
+var decodings atomic.Int64
+
+// Decodings returns how many records this process has decoded. Tests bound the cost of a run with it.
+func Decodings() int64 { return decodings.Load() }
+
 // Decode decodes a record that was read from key into v.
 func Decode(key string, raw []byte, v any) error {
+	decodings.Add(1)
 	if err := json.Unmarshal(raw, v); err != nil {
 		return fmt.Errorf("failed to decode record %s: %w", key, err)
 	}

@@ -3,48 +3,61 @@ package jsonkv
 import (
 	"bytes"
 	"reflect"
+	"sync"
 	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 )
 
-// The recently decoded records have at most 8 MiB of JSON. A forwarded run reads about five records
-// again and again, so that fewer slots would let a hundred runs evict each other's.
+// The recently decoded records have at most 16 MiB of JSON in small records, and 12 MiB in large ones. A
+// forwarded run reads about five records again and again, until its receipt is written.
 const (
-	recentSlots    = 2048
-	maxRecentBytes = 4 << 10
-	// largeSlots is how many larger records DecodeRecentLarge keeps.
-	largeSlots = 8
+	recentSlots    = 4096
+	maxSmallRecord = 4 << 10
+	maxLargeBytes  = 12 << 20
 )
 
 // recent memoizes a pure function: an entry is used only for the same bytes and the same type. So it
 // needs no invalidation, and all stores of a process can share it.
-var recent [recentSlots + largeSlots]atomic.Pointer[decoded]
+var (
+	recent [recentSlots]atomic.Pointer[decoded]
+	large  largeRecords
+)
 
 type decoded struct {
+	slot  *atomic.Pointer[decoded]
 	raw   []byte
 	value any // a pointer to a value that is never changed
+}
+
+// largeRecords lists the entries of recent that exceed maxSmallRecord, the oldest first.
+type largeRecords struct {
+	mu      sync.Mutex
+	entries []*decoded
+	bytes   int
+}
+
+// add lists an entry, and evicts the oldest ones beyond maxLargeBytes.
+func (l *largeRecords) add(d *decoded) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.entries = append(l.entries, d)
+	l.bytes += len(d.raw)
+	for l.bytes > maxLargeBytes {
+		oldest := l.entries[0]
+		l.entries[0] = nil
+		l.entries = l.entries[1:]
+		l.bytes -= len(oldest.raw)
+		oldest.slot.CompareAndSwap(oldest, nil)
+	}
 }
 
 // DecodeRecent is Decode for a record that is read many times between its changes. It copies the result
 // of an earlier call if it can; the caller may change what it gets. Decoding a T must put no pointer,
 // slice or map into an unexported field, unless that is immutable.
 func DecodeRecent[T any](key string, raw []byte) (*T, error) {
-	if len(raw) > maxRecentBytes {
-		v := new(T)
-		return v, Decode(key, raw, v)
-	}
-	return DecodeRecentLarge[T](key, raw)
-}
-
-// DecodeRecentLarge is DecodeRecent for a kind of record of which a few may be large. It keeps records
-// of any size.
-func DecodeRecentLarge[T any](key string, raw []byte) (*T, error) {
-	hash := xxhash.Sum64String(key)
-	slot := &recent[hash%recentSlots]
-	if len(raw) > maxRecentBytes {
-		slot = &recent[recentSlots+hash%largeSlots]
-	}
+	slot := &recent[xxhash.Sum64String(key)%recentSlots]
 
 	v := new(T)
 	var kept *T
@@ -56,11 +69,18 @@ func DecodeRecentLarge[T any](key string, raw []byte) (*T, error) {
 		if err := Decode(key, raw, kept); err != nil {
 			return v, err
 		}
-		slot.Store(&decoded{bytes.Clone(raw), kept})
+		keep(&decoded{slot: slot, raw: bytes.Clone(raw), value: kept})
 	}
 	*v = *kept
 	detach(reflect.ValueOf(v).Elem())
 	return v, nil
+}
+
+func keep(d *decoded) {
+	d.slot.Store(d)
+	if len(d.raw) > maxSmallRecord {
+		large.add(d)
+	}
 }
 
 // detach turns a shallow copy into a deep one, apart from unexported fields.

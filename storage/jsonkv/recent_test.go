@@ -3,6 +3,8 @@ package jsonkv_test
 import (
 	"encoding/json"
 	"reflect"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,5 +48,29 @@ func TestDecodeRecent(t *testing.T) {
 	}
 	if _, err := jsonkv.DecodeRecent[embedded]("key", raw[1:]); err == nil {
 		t.Error("damaged JSON was decoded")
+	}
+}
+
+// A large record is decoded once too, and large records together take a bounded amount of memory.
+func TestDecodeRecent_Large(t *testing.T) {
+	raw := []byte(`{"Tags":["` + strings.Repeat("x", 1<<20) + `"]}`)
+	isDecoded := func(key string) bool {
+		before := jsonkv.Decodings()
+		if got, err := jsonkv.DecodeRecent[embedded](key, raw); err != nil || len(got.Tags[0]) != 1<<20 {
+			t.Fatalf("got %d tags, %v", len(got.Tags), err)
+		}
+		return jsonkv.Decodings() > before
+	}
+
+	isDecoded("first")
+	if isDecoded("first") {
+		t.Error("the same record was decoded again")
+	}
+
+	for i := range 12 {
+		isDecoded(strconv.Itoa(i))
+	}
+	if !isDecoded("first") {
+		t.Error("a record was kept beside 12 MiB of newer ones")
 	}
 }

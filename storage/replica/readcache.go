@@ -12,7 +12,7 @@ import (
 
 // Limits of a readCache. The garbage collector lets the process grow to a multiple of what it holds.
 const (
-	readCacheBytes  = 2 << 20
+	readCacheBytes  = 8 << 20
 	maxWrittenValue = 4 << 10 // larger ones are rarely read back
 	maxCachedValue  = 64 << 10
 )

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/trail"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -65,13 +66,15 @@ func ReadRecord(r storage.Reader, k Keys) (*Record, error) {
 
 // DecodeRequest returns the request that the run was created with, with defaults filled in.
 func (rec *Record) DecodeRequest() (run.Request, error) {
-	var req run.Request
-	if err := req.UnmarshalJSON(rec.Request); err != nil {
-		return req, fmt.Errorf("run: failed to decode request: %w", err)
+	req, err := jsonkv.DecodeRecent[run.Request](rec.Traceparent, rec.Request) // no two runs share a span
+	if err != nil {
+		return *req, fmt.Errorf("run: failed to decode request: %w", err)
 	}
-	req.Options, req.Given = *rec.Options, 0
+
+	req.Options = *rec.Options
+	req.Given = 0
 	req.Call = rec.Call
-	return req, nil
+	return *req, nil
 }
 
 // ReadTrail returns the run as its audit records describe it.
