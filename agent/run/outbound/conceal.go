@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
@@ -39,27 +38,21 @@ func (f *Forward) loadHistory(r storage.Reader, st *state.State) error {
 	return err
 }
 
-// collectValues returns the packed table for an offer of the held run f to its current target.
-func (s *Service) collectValues(ctx context.Context, f *Forward, rules *policy.Rules) (*placeholder.Table, error) {
-	f.Phase = run.Offered // the input is that of this target
-	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := state.ReadState(r, state.KeysOf(f.TenantID, f.RunID))
-		if err != nil {
-			return err
-		}
-
-		if f.Values, err = placeholder.Inherit(r, st); err != nil {
-			return err
-		}
-		if f.Values.Exact, err = feature.ExactRedaction.IsOn(r); err != nil {
-			return err
-		}
-		return f.loadHistory(r, st)
-	})
+// inheritValues sets the table that the next offer of a stored run starts from, and the input for that offer.
+func (f *Forward) inheritValues(r storage.Reader) error {
+	st, err := state.ReadState(r, state.KeysOf(f.TenantID, f.RunID))
 	if err != nil {
-		return nil, err
+		return err
 	}
 
+	if f.Values, err = placeholder.Inherit(r, st); err != nil {
+		return err
+	}
+	return f.loadHistory(r, st)
+}
+
+// collectValues returns the packed table for an offer of f to its current target.
+func (s *Screener) collectValues(ctx context.Context, f *Forward, rules *policy.Rules) (*placeholder.Table, error) {
 	known := slices.Concat(f.Values.Values(), f.restoredByModels())
 	concealer, err := policy.NewConcealer(*rules.Ruleset(), f.Values.Key, known, f.Values.Exact)
 	if err != nil {
@@ -70,7 +63,9 @@ func (s *Service) collectValues(ctx context.Context, f *Forward, rules *policy.R
 	if err := f.redact(out, rules, concealer); err != nil {
 		return nil, err
 	}
-	concealer.Keep(string(rawjson.MustMarshal(out)))
+	if len(known) > 0 {
+		concealer.Keep(string(rawjson.MustMarshal(out)))
+	}
 
 	for _, fileID := range out.Input.FileIDs() {
 		err := s.collectFile(ctx, concealer, f.TenantID, fileID)
@@ -99,7 +94,7 @@ func (f *Forward) restoredByModels() (values []policy.Value) {
 	return values
 }
 
-func (s *Service) collectFile(ctx context.Context, concealer *policy.Concealer, tenantID, fileID string) error {
+func (s *Screener) collectFile(ctx context.Context, concealer *policy.Concealer, tenantID, fileID string) error {
 	f, err := s.files.Text(ctx, tenantID, fileID)
 	if err != nil {
 		return err

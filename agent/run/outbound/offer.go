@@ -21,16 +21,18 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// Begin marks a new run as forwarded and leases it to a node as its relay. An offerID means that the node of the named session
+// Begin marks a new run as forwarded and leases it to a node as its relay. An offer means that the node of the named session
 // can send the run immediately: if that node gets the lease, the run is offered in this command and need not wait for another.
-func (Peer) Begin(tx storage.Tx, st *state.State, f *run.Forwarding, session, offerID string) error {
+func (Peer) Begin(tx storage.Tx, st *state.State, f *run.Forwarding, session string, offer service.FirstOffer) error {
 	st.Forward()
 	f.Phase = run.Held
+	f.Attempt = 0 // an evaluation whose entry was lost may have changed f
+	f.LastOffered = ""
 	if err := st.LeaseRelay(tx, session, ""); err != nil {
 		return err
 	}
-	if offerID != "" && session != "" && st.Session == session {
-		if err := reserveSlice(tx, st, f.Target(), offerID); sliceRefused(err) {
+	if offer.EventID != "" && session != "" && st.Session == session {
+		if err := reserveSlice(tx, st, f.Target(), offer.EventID); sliceRefused(err) {
 			if quota.OnlyReserved(err) {
 				f.LastRefusal = new(reservedAt(f.Target(), fault.Of(err)))
 			}
@@ -39,7 +41,7 @@ func (Peer) Begin(tx storage.Tx, st *state.State, f *run.Forwarding, session, of
 			return err
 		}
 		f.FirstEpoch = st.Epoch
-		if err := recordOffer(tx, f, st, offerID); err != nil {
+		if err := recordOffer(tx, f, st, offer.EventID, screening{offer.Redaction, offer.Values}); err != nil {
 			return err
 		}
 	}
@@ -59,7 +61,15 @@ const maxOffers = MaxPrefix - 8
 
 // recordOffer records that the run is about to be sent to the current target, in the journal too unless the last such event says the same.
 // f is not saved.
-func recordOffer(tx storage.Tx, f *run.Forwarding, st *state.State, offerID string) error {
+func recordOffer(tx storage.Tx, f *run.Forwarding, st *state.State, offerID string, how screening) error {
+	f.Redaction = how.redaction
+	if how.values != nil {
+		st.OfferPlaceholders()
+		if err := how.values.Save(tx, st.Keys); err != nil {
+			return err
+		}
+	}
+
 	if err := auditMove(tx, st, f, (*trail.Run).RecordOffer); err != nil {
 		return err
 	}
@@ -170,16 +180,10 @@ func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err err
 		if f.AwaitsBudget() {
 			f.LastRefusal = nil
 		}
-		if f.Redaction = a.Redaction; f.Salt != nil {
+		if f.Salt != nil {
 			f.ClusterID = a.ClusterID
 		}
-		if a.Values != nil {
-			st.OfferPlaceholders()
-			if err := a.Values.Save(tx, st.Keys); err != nil {
-				return err
-			}
-		}
-		if err := recordOffer(tx, f, st, a.EventID); err != nil {
+		if err := recordOffer(tx, f, st, a.EventID, screening{a.Redaction, a.Values}); err != nil {
 			return err
 		}
 		return st.SaveForwarding(tx, f)

@@ -16,6 +16,9 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
@@ -224,8 +227,38 @@ func (s *Screener) screenFile(ctx context.Context, o *outboundRules, tenantID, f
 // MayOfferAtOnce reports whether no rule applies to a new run, so that it can be offered by the
 // command that creates it. Otherwise its relay screens it first.
 func (s *Screener) MayOfferAtOnce(ctx context.Context, a *service.CreateArgs) bool {
-	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, a.Forwarding.Redact)
+	if a.Forwarding.RulesetFor(a.Forwarding.Target()) != "" && s.rulesets != nil {
+		return false
+	}
+
+	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, "")
 	return err == nil && o.empty()
+}
+
+// maxFirstOffer limits the record and the values that one command stores together, in bytes.
+const maxFirstOffer = storage.MaxCommandBytes * 3 / 4
+
+// ScreenNew implements service.Screener. A run that must not leave is left to its relay, which fails the run.
+func (s *Screener) ScreenNew(ctx context.Context, a *service.CreateArgs) (none service.FirstOffer) {
+	request, err := a.StoredRequest()
+	if err != nil {
+		return none
+	}
+
+	f := &Forward{Forwarding: *a.Forwarding, Input: request.Input}
+	f.TenantID = a.TenantID
+	f.AgentID = a.AgentID
+	f.Request = request
+	f.Auth.PolicyContext = a.PolicyContext
+
+	how, err := s.screenOffer(ctx, f, func(storage.Reader) error {
+		f.Values = placeholder.NewTable()
+		return nil
+	})
+	if err != nil || len(a.Record)+len(rawjson.MustMarshal(how.values)) > maxFirstOffer {
+		return none
+	}
+	return service.FirstOffer{EventID: id.New(id.Event), Redaction: how.redaction, Values: how.values}
 }
 
 // Screen fails a held run if the tenant's policy doesn't let it leave, and reports whether it has.
@@ -251,26 +284,57 @@ func (s *Service) screenHeld(ctx context.Context, l run.Lease, target int) (how 
 	if err != nil {
 		return how, false, err
 	}
-	if target >= 0 {
-		f.Next = target
-	}
 
-	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.RulesetFor(f.Target()))
-	if err == nil {
-		err = s.screenRun(ctx, o, f)
-	}
-	if err == nil && o.redacting != nil && target >= 0 {
-		how.redaction = &run.Redaction{Ruleset: *o.redacting.Ruleset(), PseudonymKey: o.pseudonymKey}
-		if f.Target().RestoreValues && how.redaction.Ruleset.RedactsOutbound() {
-			f.Redaction = how.redaction
-			how.values, err = s.collectValues(ctx, f, o.redacting)
-		}
+	if target < 0 {
+		_, err = s.screenTarget(ctx, f)
+	} else {
+		f.Next = target
+		how, err = s.screenOffer(ctx, f, f.inheritValues)
 	}
 
 	if fault.Is(err, fault.PolicyBlocked) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.PayloadTooLarge) {
 		return how, true, s.GiveUp(ctx, l, f.Attempt, fault.Of(err))
 	}
 	return how, false, err
+}
+
+// screenTarget is screenRun with the rules for f's current target, which it returns.
+func (s *Screener) screenTarget(ctx context.Context, f *Forward) (*outboundRules, error) {
+	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.RulesetFor(f.Target()))
+	if err != nil {
+		return nil, err
+	}
+	return o, s.screenRun(ctx, o, f)
+}
+
+// screenOffer is screenTarget, and returns what to record with the offer. If values are to be restored,
+// beginValues is called to set f.Values, and the input that depends on them.
+func (s *Screener) screenOffer(ctx context.Context, f *Forward, beginValues func(storage.Reader) error) (how screening, err error) {
+	o, err := s.screenTarget(ctx, f)
+	if err != nil || o.redacting == nil {
+		return how, err
+	}
+
+	how.redaction = &run.Redaction{Ruleset: *o.redacting.Ruleset(), PseudonymKey: o.pseudonymKey}
+	if !f.Target().RestoreValues || !how.redaction.Ruleset.RedactsOutbound() {
+		return how, nil
+	}
+
+	f.Redaction = how.redaction
+	f.Phase = run.Offered // the input is that of this target
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		if err := beginValues(r); err != nil {
+			return err
+		}
+		f.Values.Exact, err = feature.ExactRedaction.IsOn(r)
+		return err
+	})
+	if err != nil {
+		return how, err
+	}
+
+	how.values, err = s.collectValues(ctx, f, o.redacting)
+	return how, err
 }
 
 // ScreenOutcome checks and redacts the outcome of a call, if another organisation executes the run.

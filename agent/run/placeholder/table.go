@@ -38,6 +38,9 @@ type Table struct {
 	Packed []byte `json:"packed,omitempty"`
 }
 
+// NewTable returns an empty table with a new key.
+func NewTable() *Table { return &Table{Key: []byte(rand.Text())} }
+
 // Values returns all values of the table.
 func (t *Table) Values() []policy.Value { return slices.Concat(t.Offered, t.Answered) }
 
@@ -173,5 +176,5 @@ func inheritFromTurns(r storage.Reader, st *state.State) (*Table, error) {
 		}
 		st = earlier
 	}
-	return &Table{Key: []byte(rand.Text())}, nil
+	return NewTable(), nil
 }

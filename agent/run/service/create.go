@@ -161,6 +161,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		return nil, fmt.Errorf("run: failed to encode record: %w", err)
 	}
 
+	args.request = rec.Request
 	args.InputHash = inputHash(agentID, rec.Request)
 	return args, nil
 }

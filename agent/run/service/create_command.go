@@ -69,6 +69,8 @@ type CreateArgs struct {
 	// OfferID is set if the receiving node can send the run immediately. The run is then created and offered in one command, and
 	// OfferID is the id of the offer's event.
 	OfferID string `json:"offer_id,omitempty"`
+	// Screened takes the place of OfferID for a run to which rules apply.
+	Screened FirstOffer `json:"screened,omitzero"`
 	// Candidate is Meta.Candidate, and ReplayOf the source of a replay.
 	Candidate *agent.Agent `json:"candidate,omitempty"`
 	ReplayOf  string       `json:"replay_of,omitempty"`
@@ -87,8 +89,16 @@ type CreateArgs struct {
 	// PersonWaitMS is the run's state.State.PersonWaitMS. It is set by Admit, or inherited.
 	PersonWaitMS int64 `json:"-"`
 
-	source  *state.State // of a resumed run, set by Admit
-	carried *agent.Agent // set by Admit if the run keeps its definition
+	source   *state.State // of a resumed run, set by Admit
+	request  []byte       // the member of Record, set by Prepare
+	sendable bool         // set by Place if this node can send the run immediately
+	carried  *agent.Agent // set by Admit if the run keeps its definition
+}
+
+// StoredRequest returns the request of prepared arguments as it will be read from the run's record.
+func (a *CreateArgs) StoredRequest() (run.Request, error) {
+	rec := state.Record{Request: a.request, Options: &a.Options, Traceparent: a.Traceparent}
+	return rec.DecodeRequest()
 }
 
 // created is the result of a create command.
@@ -243,7 +253,7 @@ func (a *CreateArgs) start(tx storage.Tx, st *state.State, peer Peer) error {
 	case st.Phase() != state.Active:
 		return peer.Hold(tx, st, a.Forwarding)
 	case a.Forwarding != nil:
-		return peer.Begin(tx, st, a.Forwarding, a.Session, a.OfferID)
+		return peer.Begin(tx, st, a.Forwarding, a.Session, cmp.Or(a.Screened, FirstOffer{EventID: a.OfferID}))
 	}
 	session := a.Session
 	if a.Wanted != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
@@ -27,12 +28,20 @@ type Executor interface {
 type Peer interface {
 	Executor
 	// Begin marks a new run as forwarded and leases its relay, preferably to session. With an
-	// offerID, it may offer the run in the same command.
-	Begin(tx storage.Tx, st *state.State, f *run.Forwarding, session, offerID string) error
+	// offer, it may offer the run in the same command.
+	Begin(tx storage.Tx, st *state.State, f *run.Forwarding, session string, offer FirstOffer) error
 	// Hold marks a new run that is parked as forwarded.
 	Hold(tx storage.Tx, st *state.State, f *run.Forwarding) error
 	// SendOutcome keeps the outcome of a call for the run's relay.
 	SendOutcome(tx storage.Tx, st *state.State, c *state.CallRecord, o run.Resolution) error
+}
+
+// FirstOffer is an offer that the command which creates a run may make. Its zero value stands for none.
+type FirstOffer struct {
+	EventID string `json:"event_id"`
+	// Redaction is nil if the request isn't redacted, and Values is nil if it has no placeholders.
+	Redaction *run.Redaction     `json:"redaction,omitempty"`
+	Values    *placeholder.Table `json:"values,omitempty"`
 }
 
 // Screener prepares and checks what leaves for another organisation, before a command is proposed.
@@ -41,6 +50,9 @@ type Screener interface {
 	PlanForwarding(c *run.Constraints, asked *run.Placing, placed *run.Placed) *run.Forwarding
 	// MayOfferAtOnce reports whether the command that creates a run may also offer it.
 	MayOfferAtOnce(ctx context.Context, a *CreateArgs) bool
+	// ScreenNew applies the rules to a new run that depends on nothing but its request. The result is
+	// zero if the run's relay has to do that.
+	ScreenNew(ctx context.Context, a *CreateArgs) FirstOffer
 	// ScreenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
 	// The result is nil unless the outcome has got placeholders.
 	ScreenOutcome(ctx context.Context, k state.Keys, needs run.Needs, r *run.Resolve) (*run.Concealed, error)

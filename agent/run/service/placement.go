@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/allowance"
@@ -90,7 +91,8 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 	if s.session != nil {
 		a.Session = s.session.ID() // a relay occupies no worker
 	}
-	if placed.Live && a.Session != "" && s.screener.MayOfferAtOnce(ctx, a) {
+	a.sendable = placed.Live && a.Session != ""
+	if a.sendable && s.screener.MayOfferAtOnce(ctx, a) {
 		a.OfferID = id.New(id.Event)
 	}
 	return nil
@@ -208,7 +210,21 @@ func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenanc
 		}
 		return created{RunID: runID, Replayed: true}, index, err
 	}
+
+	if s.mayScreenNow(args, meta) {
+		args.Screened = s.screener.ScreenNew(ctx, args)
+	}
 	return s.commands.create.Do(ctx, s.store, "", *args)
+}
+
+// mayScreenNow reports whether a forwarded run can be screened before it is stored. A run whose peer is full
+// would only be withdrawn again.
+func (s *Service) mayScreenNow(a *CreateArgs, meta *run.Meta) bool {
+	standsAlone := a.Conversation == nil && len(a.Files) == 0 && a.ResumeOf == "" && meta.Origin == ""
+	if !a.sendable || a.OfferID != "" || !standsAlone {
+		return false
+	}
+	return !s.outlook(a, queue.Item{TenantID: a.TenantID, Priority: queue.Low}).Full
 }
 
 // stepsAt returns Placing.StepsAt for an input that goes on with the results of the client's tools.
