@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"math"
 	"sync"
 	"time"
 
@@ -43,7 +44,9 @@ type Cursor struct {
 	forPeer         bool   // the reader is the organisation that the run comes from
 	filter          Filter
 	ended           bool
-	pauseUntil      time.Time   // set after a batch with nothing but deltas
+	pauseUntil      time.Time     // set after a batch with nothing but deltas
+	pace            time.Duration // see Pace
+	pacedUntil      time.Time
 	timer           *time.Timer // reused by wait
 	close           sync.Once
 }
@@ -64,6 +67,14 @@ func (c *Cursor) Poll(ctx context.Context) (Batch, error) {
 		return Batch{}, err
 	}
 	return c.shown(ctx, b)
+}
+
+// First is Poll for the beginning of a stream. It returns nothing to a reader with a Pace.
+func (c *Cursor) First(ctx context.Context) (Batch, error) {
+	if c.pace > 0 {
+		return Batch{Last: c.last}, nil
+	}
+	return c.Poll(ctx)
 }
 
 // shown is b as c's reader gets it: another organisation the stored bytes but for what is ours to know, and a client frames that
@@ -130,6 +141,9 @@ func (c *Cursor) next(ctx context.Context, patience time.Duration) (b Batch, qui
 	if err := c.pause(ctx); err != nil {
 		return Batch{}, false, err
 	}
+	if err := c.collectSteps(ctx); err != nil {
+		return Batch{}, false, err
+	}
 	for {
 		if err := ctx.Err(); err != nil {
 			return Batch{}, false, err
@@ -143,6 +157,9 @@ func (c *Cursor) next(ctx context.Context, patience time.Duration) (b Batch, qui
 		if wake == nil {
 			if b.Count == 0 && !b.Final {
 				c.pauseUntil = time.Now().Add(c.hub.deltaPause())
+			}
+			if c.pace > 0 {
+				c.pacedUntil = time.Now().Add(c.pace)
 			}
 			return b, false, nil
 		}
@@ -170,6 +187,34 @@ func (c *Cursor) pause(ctx context.Context) error {
 		return nil
 	}
 	_, err := c.wait(ctx, urgent, left)
+	return err
+}
+
+// Pace makes Next return at most one batch in each interval, the first of which begins now. The end of the
+// run and the start of a wait are still returned at once. The reader gets no deltas.
+func (c *Cursor) Pace(interval time.Duration) {
+	c.deltasFrom = math.MaxUint64
+	c.pace = interval
+	c.pacedUntil = time.Now().Add(interval)
+}
+
+// collectSteps waits for the end of the interval of Pace, or until the run stops.
+func (c *Cursor) collectSteps(ctx context.Context) error {
+	if c.pace == 0 {
+		return nil
+	}
+
+	left := time.Until(c.pacedUntil)
+	t := c.topic
+	t.mu.Lock()
+	due := left <= 0 || c.last < t.stop || t.final || t.synced != t.jumps
+	stopped := t.stopped.next()
+	t.mu.Unlock()
+	if due {
+		return nil
+	}
+
+	_, err := c.wait(ctx, stopped, left)
 	return err
 }
 
@@ -323,7 +368,8 @@ func (c *Cursor) Filter(f Filter) { c.filter = f }
 // for it. Deltas are dropped. If nothing else is left, the result is a heartbeat, so that the reader
 // doesn't take a long answer for silence.
 func ReplacePayloads(frames []byte, replace func(*View) (json.RawMessage, error)) ([]byte, error) {
-	var out []byte
+	out := make([]byte, 0, len(frames))
+	var envelope []byte
 	for frame := range bytes.SplitAfterSeq(frames, []byte("\n\n")) {
 		_, data, isEvent := bytes.Cut(frame, []byte("event: agentos.event\ndata: "))
 		if !isEvent {
@@ -341,7 +387,8 @@ func ReplacePayloads(frames []byte, replace func(*View) (json.RawMessage, error)
 		if e.Payload, err = replace(&v); err != nil {
 			return nil, err
 		}
-		out = appendFrame(out, v.Sequence, e.append(nil))
+		envelope = e.append(envelope[:0])
+		out = appendFrame(out, v.Sequence, envelope)
 	}
 	if len(out) == 0 {
 		return []byte(Heartbeat), nil
@@ -352,7 +399,9 @@ func ReplacePayloads(frames []byte, replace func(*View) (json.RawMessage, error)
 // EditPayloads is like ReplacePayloads, but keeps the deltas. It encodes only the events whose payload
 // changes, and edit must not modify the payload that it gets.
 func EditPayloads(frames []byte, edit func(*View) (json.RawMessage, error)) ([]byte, error) {
-	out := make([]byte, 0, len(frames))
+	const growth = 512 // so that a small edit doesn't copy everything again
+
+	out := make([]byte, 0, len(frames)+growth)
 	for frame := range bytes.SplitAfterSeq(frames, []byte("\n\n")) {
 		_, data, isEvent := bytes.Cut(frame, []byte("event: agentos.event\ndata: "))
 		if !isEvent || !bytes.HasPrefix(frame, []byte("id: ")) {

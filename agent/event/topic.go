@@ -29,6 +29,8 @@ type topic struct {
 	erased  bool   // the whole journal was removed: who follows it may read on, but the run is gone
 	wakeup  signal // for any change
 	urgent  signal // for any change but a delta
+	stopped signal // for an event that ends the run or makes it wait, and for a jump
+	stop    uint64 // the newest such event
 	answers answers
 }
 
@@ -123,7 +125,13 @@ func (t *topic) add(h *Hub, sequence uint64, data []byte) {
 	t.buf = appendFrame(t.buf, sequence, data)
 	h.held.Add(int64(len(t.buf) - before))
 	t.head = sequence
-	t.final = t.final || typeOf(data).Final()
+
+	kind := typeOf(data)
+	t.final = t.final || kind.Final()
+	if kind.Final() || kind == RunWaiting {
+		t.stop = sequence
+		t.stopped.fire()
+	}
 }
 
 // offsetOf returns the stream offset of the event with this sequence; ok is false if the event isn't in the window.
@@ -142,6 +150,7 @@ func (t *topic) invalidate(h *Hub) {
 	t.mu.Lock()
 	t.reset(h)
 	t.jumps++
+	t.stopped.fire()
 	t.mu.Unlock()
 	t.notify()
 }

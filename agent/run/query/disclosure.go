@@ -123,6 +123,16 @@ func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 	}
 }
 
+// ShowsOnlySteps reports whether a run's origin gets neither partial answers nor the content of steps.
+func (s *Service) ShowsOnlySteps(ctx context.Context, read storage.Read, tenantID, runID string) (only bool) {
+	_ = s.store.View(ctx, read, func(r storage.Snapshot) error { // the stream reports a failed read
+		in, err := state.ReadInbound(r, state.KeysOf(tenantID, runID))
+		only = err == nil && in.Withheld && !in.Stream
+		return err
+	})
+	return only
+}
+
 // withholdRun reduces a run that its origin reads, if it is withheld. index is that of the read.
 func (s *Service) withholdRun(ctx context.Context, index uint64, out *run.Run) error {
 	if out.Placement.ForwardedFrom == "" {

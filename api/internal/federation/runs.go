@@ -3,6 +3,7 @@ package federation
 import (
 	"encoding/json"
 	"net/http"
+	"time"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/internal/reply"
@@ -13,6 +14,10 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
+
+// stepInterval is the least time between two writes of withheld steps. The origin commits each write, so a
+// short run then costs it one commit.
+const stepInterval = 250 * time.Millisecond
 
 // sender returns the calling peer as package forward's type.
 func (h Handler) sender() *forward.Caller {
@@ -82,6 +87,10 @@ func (h Handler) streamAccepted(runID string, after, index uint64) bool {
 		return false
 	}
 	cursor.Filter(h.services.RunQueries.OriginFilter(h.Auth.TenantID, runID))
+	if h.services.RunQueries.ShowsOnlySteps(h.Context(), read, h.Auth.TenantID, runID) {
+		cursor.Pace(stepInterval)
+	}
+
 	h.Index = index
 	if h.StreamEvents(cursor) != nil {
 		h.Wrote = false

@@ -22,7 +22,7 @@ const takeOverAfter = 100 * time.Millisecond
 // StreamEvents responds with the events that cursor yields, and closes cursor. If the journal is
 // already complete, the journal is sent as an ordinary response.
 func (c *Call) StreamEvents(cursor *event.Cursor) error {
-	first, err := cursor.Poll(c.Context())
+	first, err := cursor.First(c.Context())
 	if err != nil {
 		cursor.Close()
 		return err

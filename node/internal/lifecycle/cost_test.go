@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 const (
@@ -31,6 +32,7 @@ var periodicCommands = []string{"session.renew", "tenancy.sweep", "run.overrun",
 type storeCost struct {
 	commands, keys int
 	byKind         map[string]int // the commands
+	decodings      int64          // of records, in all organisations together
 }
 
 // TestCost bounds the store commands and the written keys of a three-step run, by what Preview 6
@@ -62,6 +64,62 @@ func TestCost(t *testing.T) {
 	}
 }
 
+// TestCost_DefaultRoute bounds the commits and the decoded records of a run that is bought with the defaults of
+// "offers use". The bounds on commits are exact. Those on decodings are 5 % higher than the counts, because
+// records with random ids may evict each other from the cache.
+func TestCost_DefaultRoute(t *testing.T) {
+	avoidRaceDetectorCrash(t)
+	equip := newStep(func(w *world) { w.addTool("tool.echo", nil) }, "give the agents a tool")
+	w := newWorld(&plan{regions: []string{"us", "us"}, nodes: 1, setup: []step{equip}})
+
+	synctest.Test(t, func(t *testing.T) {
+		w.t = t
+		defer w.close()
+		w.start()
+		w.buyWithDefaults()
+
+		for _, c := range []struct {
+			name, program string
+			// The most for one run: commands at the buyer and at the seller, and decodings at both.
+			buyer, seller, decodings float64
+		}{
+			{"quick steps", "/wait 10ms\n/call tool.echo {}\n/wait 10ms\n/say Write to jane.doe@example.com.", 7, 10, 78},
+			{"slow steps", slowSteps + " Write to jane.doe@example.com.", 10, 10, 83},
+		} {
+			costs := w.costOfRuns(agentOf(1), c.program)
+			for i, most := range []float64{c.buyer, c.seller} {
+				if got := float64(costs[i].commands) / measuredRuns; got < 1 || got > most {
+					t.Errorf("%s at %s: got %.2f commands, want 1 to %.2f; %d runs sent %v",
+						c.name, w.orgs[i].name, got, most, measuredRuns, costs[i].byKind)
+				}
+			}
+			if got := float64(costs[0].decodings) / measuredRuns; got < 1 || got > c.decodings {
+				t.Errorf("%s: got %.2f decodings, want 1 to %.2f", c.name, got, c.decodings)
+			}
+		}
+	})
+}
+
+// buyWithDefaults lets the first organisation buy the agent of the second.
+func (w *world) buyWithDefaults() {
+	buyer, seller := w.orgs[0], w.orgs[1]
+	invitation, err := seller.operator.InvitePeer(w.ctx(), peeringOf(seller.index), time.Hour)
+	w.must(err)
+	_, err = buyer.operator.AcceptPeer(w.ctx(), invitation.Token, "")
+	w.must(err)
+	<-time.After(peersLearn)
+
+	_, err = seller.operator.AddOffer(w.ctx(), client.NewOffer{
+		TenantID: busyTenantID, AgentID: agentOf(1), Organization: buyer.name, PartnerTenantID: busyTenantID,
+		Terms: &client.Terms{PerRunUSD: 0.02},
+	})
+	w.must(err)
+	w.must(buyer.admin.DeleteAgent(w.ctx(), agentOf(1)))
+	_, err = buyer.admin.UseOffer(w.ctx(), seller.name, agentOf(1), client.OfferUse{})
+	w.must(err)
+	<-time.After(peersLearn)
+}
+
 // measureRuns returns the cost of local and of forwarded runs in each of two organisations.
 func measureRuns(t *testing.T) (local, forwarded []storeCost) {
 	grant := &client.Grant{
@@ -79,34 +137,39 @@ func measureRuns(t *testing.T) (local, forwarded []storeCost) {
 		w.start()
 		<-time.After(peersLearn)
 
-		local = w.costOfRuns(agentOf(0))
-		forwarded = w.costOfRuns(agentOf(1))
+		local = w.costOfRuns(agentOf(0), slowSteps)
+		forwarded = w.costOfRuns(agentOf(1), slowSteps)
 	})
 	return local, forwarded
 }
 
 // costOfRuns returns what measuredRuns runs of an agent cost each organisation.
-func (w *world) costOfRuns(agentID string) []storeCost {
-	w.completeRun(agentID) // the first run also creates records that later ones share
+func (w *world) costOfRuns(agentID, program string) []storeCost {
+	w.completeRun(agentID, program) // the first run also creates records that later ones share
 	for _, o := range w.orgs {
 		o.store.meter.take()
 	}
 
+	decodedBefore := jsonkv.Decodings()
 	for range measuredRuns {
-		w.completeRun(agentID)
+		w.completeRun(agentID, program)
 	}
+	decodings := jsonkv.Decodings() - decodedBefore
 
 	var costs []storeCost
 	for _, o := range w.orgs {
-		costs = append(costs, o.store.meter.take())
+		cost := o.store.meter.take()
+		cost.decodings = decodings
+		costs = append(costs, cost)
 	}
 	return costs
 }
 
-// completeRun lets an agent call a model, a tool and the model again. The model takes its time, so
-// that the events of different steps aren't stored together.
-func (w *world) completeRun(agentID string) {
-	const program = "/wait 1s\n/call tool.echo {}\n/wait 1s\n/say done"
+// slowSteps lets an agent call a model, a tool and the model again. The model takes its time, so that the
+// events of different steps aren't stored together.
+const slowSteps = "/wait 1s\n/call tool.echo {}\n/wait 1s\n/say done"
+
+func (w *world) completeRun(agentID, program string) {
 	origin := w.orgs[0].admin
 	created, err := origin.CreateRun(w.ctx(), agentID, client.RunCreate{Input: client.Text{Type: "text", Text: program}})
 	w.must(err)
