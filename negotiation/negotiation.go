@@ -87,7 +87,8 @@ type Agreement struct {
 
 // Canonical returns the canonical spelling of a feature's name: lower case, with '_' instead of '.' and '-'.
 func Canonical(feature string) string {
-	return strings.NewReplacer(".", "_", "-", "_").Replace(strings.ToLower(feature))
+	withoutDots := strings.ReplaceAll(strings.ToLower(feature), ".", "_")
+	return strings.ReplaceAll(withoutDots, "-", "_")
 }
 
 // Negotiate returns what ours and theirs have in common, and whether that satisfies need, our side's requirements.

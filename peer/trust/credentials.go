@@ -38,6 +38,8 @@ type material struct {
 	cert tls.Certificate
 	id   ID
 	ca   []byte
+	// authority is the CA that has signed the certificate, or nil.
+	authority *x509.Certificate
 }
 
 // NewCredentials validates and returns a node's credentials. now is the clock; nil means time.Now.
@@ -71,7 +73,7 @@ func (c *Credentials) Replace(certPEM, keyPEM, caPEM []byte) error {
 	if old := c.current.Load(); old != nil && old.id != who && old.id.TrustDomain != waitingDomain {
 		return fault.Invalid("certificate", "The new certificate is for %s, but this node is %s.", who, old.id)
 	}
-	c.current.Store(&material{cert: pair, id: who, ca: caPEM})
+	c.current.Store(&material{cert: pair, id: who, ca: caPEM, authority: signerOf(pair.Leaf, caPEM)})
 	return nil
 }
 

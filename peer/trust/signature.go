@@ -32,7 +32,7 @@ type Signature struct {
 // Sign signs a statement as this node. The statement has to begin with what it is, so that nobody can take it for another.
 func (c *Credentials) Sign(statement []byte) (Signature, error) {
 	now := c.current.Load()
-	ca := now.authority()
+	ca := now.authority
 	key, ok := now.cert.PrivateKey.(*ecdsa.PrivateKey)
 	if !ok || ca == nil {
 		return Signature{}, errors.New("trust: this node has no certificate to sign with")
@@ -51,16 +51,16 @@ func (c *Credentials) Sign(statement []byte) (Signature, error) {
 
 // Authority returns the fingerprint of the CA that has signed this node's certificate, or "" if it has none yet.
 func (c *Credentials) Authority() string {
-	if ca := c.current.Load().authority(); ca != nil {
+	if ca := c.current.Load().authority; ca != nil {
 		return Fingerprint(ca)
 	}
 	return ""
 }
 
-// authority returns the CA that has signed the certificate, or nil.
-func (m *material) authority() *x509.Certificate {
-	for block, rest := pem.Decode(m.ca); block != nil; block, rest = pem.Decode(rest) {
-		if ca, err := x509.ParseCertificate(block.Bytes); err == nil && m.cert.Leaf.CheckSignatureFrom(ca) == nil {
+// signerOf returns the CA of a bundle that has signed a certificate, or nil.
+func signerOf(leaf *x509.Certificate, bundle []byte) *x509.Certificate {
+	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
+		if ca, err := x509.ParseCertificate(block.Bytes); err == nil && leaf.CheckSignatureFrom(ca) == nil {
 			return ca
 		}
 	}

@@ -49,23 +49,31 @@ func (h Handler) ReadForward() (req *forward.Request, agentID string, create run
 		return nil, "", create, err
 	}
 
-	var r forward.RunRequest // for errors that name the field
-	for _, into := range []any{&r, &create} {
-		if err := strictjson.Decode(f.Run, into); err != nil {
-			return nil, "", create, strictjson.Within("forward.run_request", err)
-		}
+	if agentID, err = decodeAddressed(f.Run, &create); err != nil {
+		return nil, "", create, strictjson.Within("forward.run_request", err)
 	}
-	if r.AgentID == "" {
+	if agentID == "" {
 		return nil, "", create, fault.Invalid("forward.run_request.agent_id",
 			"forward.run_request.agent_id is required.")
 	}
-	if err := request.ValidID("forward.run_request.agent_id", r.AgentID); err != nil {
+	if err := request.ValidID("forward.run_request.agent_id", agentID); err != nil {
 		return nil, "", create, err
 	}
 	if f.Traceparent != "" && h.Request.Header.Get("traceparent") == "" {
 		h.ContinueTrace(f.Traceparent)
 	}
-	return &f.Request, r.AgentID, create, nil
+	return &f.Request, agentID, create, nil
+}
+
+// decodeAddressed decodes a run request that names its agent. It decodes the input only once.
+func decodeAddressed(raw []byte, create *run.Request) (agentID string, err error) {
+	named := []byte("null")
+	err = strictjson.Visit(raw, create, func(name, value []byte) {
+		if string(name) == "agent_id" {
+			named = value
+		}
+	})
+	return agentID, cmp.Or(strictjson.Within("agent_id", strictjson.Decode(named, &agentID)), err)
 }
 
 // ForwardRun creates a run on a target that matches the caller's selector.
