@@ -48,7 +48,7 @@ type Service struct {
 
 // maxWriting is how many pieces this node sends to the store at a time. The store takes one after another anyway, and other commands wait for
 // those before them.
-const maxWriting = 2
+const maxWriting = 1
 
 // New returns a Service.
 func New(o Options) *Service {

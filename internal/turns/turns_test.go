@@ -117,3 +117,24 @@ func TestTurn_Lapse(t *testing.T) {
 		}
 	})
 }
+
+// A computation that begins another one, as MCP does with a call of the API, must not wait for its own slot.
+func TestTurn_Nested(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := turns.New(turns.Options{Slots: 1})
+		began := time.Now()
+
+		ctx, outer := q.Begin(t.Context(), "a")
+		defer outer.End()
+		outer.Take()
+
+		_, inner := q.Begin(ctx, "a")
+		defer inner.End()
+		inner.Take()
+		outer.Read(1 << 10)
+
+		if waited := time.Since(began); waited != 0 {
+			t.Errorf("got a wait of %v, want none", waited)
+		}
+	})
+}
