@@ -26,6 +26,7 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/local"
 	"github.com/nexixai/agentos/peer/registry"
@@ -247,16 +248,22 @@ func (n *Node) openHub() {
 func (n *Node) openSessions() {
 	w := &n.w
 	n.planCapacity()
+	var leaderLost <-chan struct{}
+	if w.replica != nil {
+		leaderLost = w.replica.LeaderLosses()
+	}
+
 	w.sessions = queue.New(queue.Options{
-		Store:    w.store,
-		Commands: w.commands.queue,
-		StackID:  n.dir.id.StackID,
-		Region:   n.o.Region,
-		Workers:  w.maxRuns,
-		TTL:      n.o.SessionTTL,
-		Boot:     w.bootClock,
-		Logger:   n.log.Named("queue"),
-		Adaptive: w.runMemory != nil,
+		Store:      w.store,
+		Commands:   w.commands.queue,
+		StackID:    n.dir.id.StackID,
+		Region:     n.o.Region,
+		Workers:    w.maxRuns,
+		TTL:        n.o.SessionTTL,
+		Boot:       w.bootClock,
+		Logger:     n.log.Named("queue"),
+		Adaptive:   w.runMemory != nil,
+		LeaderLost: leaderLost,
 	})
 }
 
@@ -297,6 +304,11 @@ func (n *Node) openRuns() {
 		Logger:      n.log.Named("run"),
 	})
 	n.down.close("runs", w.runs.Close)
+	if w.replica != nil {
+		w.replica.WatchRefusals(func(serverID string, unreachable time.Duration) {
+			w.runs.Reconciler.Refusing(cluster.StackOf(serverID), unreachable)
+		})
+	}
 
 	monitor.Start(w.runs.Query)
 	n.down.close("monitor of targets", monitor.Close)

@@ -21,6 +21,7 @@ const minGrace = 2 * time.Second
 // renewal, but not before this node has led for two seconds and for two renewal intervals: sessions that could not renew because
 // there was no leader must not be ended for it. For the same reason, time during which this process
 // was paused doesn't count. The leader's own session never ends by silence, because its node is alive.
+// The session of a node that has crashed ends sooner: see Refusing.
 type SessionExpirer struct {
 	store    storage.Store
 	commands *Commands
@@ -40,8 +41,11 @@ type SessionExpirer struct {
 type lastSeen struct {
 	renewals uint64
 	at       time.Time // by ExpirerOptions.Now
+	realAt   time.Time // the same moment, by the clock that measures refusals
 	ttl      time.Duration
 	workers  int
+	stackID  string
+	crashed  bool // set by Refusing
 }
 
 // ExpirerOptions configures a SessionExpirer. Store and Commands are required.
@@ -86,6 +90,21 @@ func NewSessionExpirer(o ExpirerOptions) *SessionExpirer {
 // Close stops watching the store.
 func (w *SessionExpirer) Close() { w.stop() }
 
+// Refusing says that a node's port refuses connections, and for how long the node has been unreachable. The
+// node's session then ends at once, unless it has renewed in that time: a firewall may be refusing instead.
+func (w *SessionExpirer) Refusing(stackID string, unreachable time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for id, seen := range w.sessions {
+		if seen.stackID == stackID && !seen.crashed && time.Since(seen.realAt) > unreachable {
+			seen.crashed = true
+			w.sessions[id] = seen
+			w.task.Wake()
+		}
+	}
+}
+
 var _ storage.Watcher = (*SessionExpirer)(nil)
 
 // Applied implements storage.Watcher.
@@ -128,7 +147,9 @@ func (w *SessionExpirer) observe(s *Session) (unknown bool) {
 		if s.Workers > known.workers || drained {
 			w.changed()
 		}
-		w.sessions[s.ID] = lastSeen{renewals: s.Renewals, at: w.now(), ttl: s.TTL, workers: s.Workers}
+		w.sessions[s.ID] = lastSeen{
+			renewals: s.Renewals, at: w.now(), realAt: time.Now(), ttl: s.TTL, workers: s.Workers, stackID: s.StackID,
+		}
 	}
 	return !ok
 }
@@ -152,7 +173,7 @@ func (w *SessionExpirer) pass(ctx context.Context) (next time.Duration, err erro
 	next, err = leader.Idle, w.load(ctx)
 	for id, h := range w.snapshot() {
 		left := h.expiry(w.began).Sub(w.now())
-		if left <= 0 {
+		if left <= 0 || h.crashed {
 			if !w.own(id) {
 				err = errors.Join(err, w.end(ctx, id, h))
 			}
@@ -201,7 +222,8 @@ func (w *SessionExpirer) snapshot() map[string]lastSeen {
 func (w *SessionExpirer) end(ctx context.Context, id string, h lastSeen) error {
 	ended, _, err := w.commands.end.Do(ctx, w.store, "", endArgs{ID: id, Renewals: h.renewals, Silent: true})
 	if ended {
-		w.log.Warn("node heartbeat timed out; the node's runs will be reassigned", zap.String("session_id", id))
+		w.log.Warn("node heartbeat timed out; the node's runs will be reassigned", zap.String("session_id", id),
+			zap.Bool("connections_refused", h.crashed))
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		delete(w.sessions, id)

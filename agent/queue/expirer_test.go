@@ -173,3 +173,44 @@ func TestSessionExpirer_DrainedWithinInstall(t *testing.T) {
 		}
 	})
 }
+
+// A node whose port refuses connections loses its session at once, unless the node has shown that it is alive.
+//
+// Requirements: N6.
+func TestSessionExpirer_Refusing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDesk()
+		defer d.Close()
+		w := queue.NewSessionExpirer(queue.ExpirerOptions{Store: d.Store, Commands: d.commands})
+		defer w.Close()
+		d.Start()
+
+		crashed := open(d, &link{Store: d.Store}, newClock(), "stk_crashed")
+		defer crashed.Close()
+		other := open(d, &link{Store: d.Store}, newClock(), "stk_other")
+		defer other.Close()
+
+		leaderLost := make(chan struct{})
+		walled := queue.New(queue.Options{
+			Store: d.Store, Commands: d.commands, StackID: "stk_walled", TTL: ttl, Boot: newClock().sleep, LeaderLost: leaderLost,
+		})
+		walled.Start()
+		defer walled.Close()
+		synctest.Wait()
+		wantEnded := map[string]bool{crashed.ID(): true, other.ID(): false, walled.ID(): false}
+
+		synctest.Sleep(ttl / 10) // the refusals begin
+		synctest.Sleep(ttl / 20)
+		leaderLost <- struct{}{}
+		synctest.Sleep(ttl / 20)
+		w.Refusing("stk_crashed", ttl/10)
+		w.Refusing("stk_walled", ttl/10)
+		synctest.Wait()
+
+		for id, want := range wantEnded {
+			if s := d.session(t, id); s.Ended != want {
+				t.Errorf("%s: got ended %v, want %v", s.StackID, s.Ended, want)
+			}
+		}
+	})
+}

@@ -151,6 +151,7 @@ func (s *Sessions) renewing(ctx context.Context) error {
 			s.reload(ctx)
 			continue
 		case <-s.change:
+		case <-s.leaderLost:
 		case due = <-next.C:
 		}
 		switch err := s.renew(ctx); {

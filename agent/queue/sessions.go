@@ -35,8 +35,10 @@ type Options struct {
 	// Adaptive lets the node take fewer runs than Workers for a while after it has lost its session.
 	Adaptive bool
 	// TTL is how long the cluster waits for a silent node before other nodes take over its runs.
-	TTL    time.Duration
-	Logger *zap.Logger
+	TTL time.Duration
+	// LeaderLost, if set, has the session renewed at once, so that the leader doesn't take this node for crashed.
+	LeaderLost <-chan struct{}
+	Logger     *zap.Logger
 	// Boot returns the time since boot, including time spent suspended; nil means the machine's clock. Now is the wall clock; nil
 	// means time.Now.
 	Boot func() time.Duration
@@ -63,7 +65,8 @@ type Sessions struct {
 	wg      sync.WaitGroup
 	unwatch func() // used by keep only
 
-	unstarted chan []Lease
+	unstarted  chan []Lease
+	leaderLost <-chan struct{}
 
 	mu            sync.Mutex
 	id            string
@@ -107,7 +110,7 @@ func New(o Options) *Sessions {
 		log: o.Logger, boot: o.Boot, now: o.Now, workers: o.Workers, full: o.Workers,
 		out: newLeaseQueue(), relays: newLeaseQueue(), resync: make(chan struct{}, 1), change: make(chan struct{}, 1),
 		held: make(map[string]*heldLease), unstarted: make(chan []Lease, 8), adaptive: o.Adaptive,
-		nextRenewal: make(chan struct{}),
+		nextRenewal: make(chan struct{}), leaderLost: o.LeaderLost,
 	}
 }
 

@@ -47,6 +47,7 @@ type follower struct {
 
 	contacted time.Time     // when the latest message was sent that it has accepted in this term
 	roundTrip time.Duration // of the latest heartbeat; 0 if that has failed
+	reach     reachability
 
 	// A follower is catching up from its first response in a term, and from the start of a copy, until
 	// it completes a short round. Meanwhile the log is retained for it.
@@ -223,6 +224,10 @@ func (t trackedTransport) appendOnce(
 	sent := time.Now()
 	err := t.networkTransport.AppendEntries(id, target, req, resp)
 	t.update(id, req.Term, func(f *follower, lastIndex uint64) {
+		if f.reach.record(err) {
+			t.s.reportRefusals(id, f.reach.failingSince)
+		}
+
 		accepted := err == nil && resp.Success // only then does the follower restart its timer
 		if accepted && sent.After(f.contacted) {
 			f.contacted = sent

@@ -120,14 +120,14 @@ func (c *leaderClient) sendQuery(s *Store, batch []*proposal) {
 }
 
 func (c *leaderClient) request(s *Store, batch []*proposal) ([]outcome, error) {
-	address, id := s.raft.LeaderWithID()
-	if len(batch) == 0 || address == "" || string(id) == s.o.ServerID {
+	leader, known := s.leaderFor(c)
+	if len(batch) == 0 || !known {
 		return nil, raft.ErrNotLeader
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.o.RequestTimeout)
 	defer cancel()
-	defer s.whileLeads(id, cancel)()
-	response, err := s.o.Forward.Forward(ctx, Server{ID: string(id), Address: string(address), Voter: true}, encodeBatch(batch))
+	defer s.whileLeads(raft.ServerID(leader.ID), cancel)()
+	response, err := s.o.Forward.Forward(ctx, leader, encodeBatch(batch))
 	if err != nil {
 		return nil, err
 	}

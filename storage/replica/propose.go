@@ -90,11 +90,11 @@ func (s *Store) proposeOnce(p *proposal) (outcome, error) {
 			return outcome{retry: true}, nil
 		}
 
-		address, id := s.raft.LeaderWithID()
-		if s.o.Forward == nil || address == "" || string(id) == s.o.ServerID {
+		client := s.clientFor(p)
+		if _, known := s.leaderFor(client); s.o.Forward == nil || !known {
 			return outcome{retry: true}, nil
 		}
-		if err := s.clientFor(p).submit(s, p); err != nil {
+		if err := client.submit(s, p); err != nil {
 			return outcome{}, err
 		}
 	}

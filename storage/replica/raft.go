@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 const (
@@ -108,6 +110,7 @@ func (s *Store) observe() {
 	})
 	s.raft.RegisterObserver(o)
 	defer s.raft.DeregisterObserver(o)
+	_, s.formerLeader.current = s.raft.LeaderWithID()
 	s.leaderChanged.broadcast()
 	for {
 		select {
@@ -119,6 +122,9 @@ func (s *Store) observe() {
 			case raft.LeaderObservation:
 				if data.LeaderID != "" {
 					s.lines.led(string(data.LeaderID))
+				}
+				if s.formerLeader.observe(data.LeaderID) {
+					retry.Signal(s.leaderLost)
 				}
 			}
 			s.leaderChanged.broadcast()

@@ -41,7 +41,10 @@ type Store struct {
 	trans raft.Transport
 	fsm   *fsm
 
-	followers followers
+	followers      followers
+	refusalWatcher atomic.Pointer[RefusalWatcher]
+	formerLeader   formerLeader
+	leaderLost     chan struct{} // capacity 1
 
 	swap     sync.RWMutex
 	cur      *state // nil once closed
@@ -123,6 +126,7 @@ func prepare(o Options) (*Store, error) {
 		leadershipDone: make(chan struct{}),
 		diverged:       make(chan struct{}),
 		halted:         make(chan struct{}),
+		leaderLost:     make(chan struct{}, 1),
 		cache:          newCache(&o),
 	}
 	s.queue.wake = make(chan struct{}, 1)

@@ -98,6 +98,11 @@ func New(o Options) *Reconciler {
 	return r
 }
 
+// Refusing is queue.SessionExpirer.Refusing.
+func (r *Reconciler) Refusing(stackID string, unreachable time.Duration) {
+	r.expirer.Refusing(stackID, unreachable)
+}
+
 // Close stops watching the store. The tasks end with the store.
 func (r *Reconciler) Close() {
 	r.deadlines.Close()
