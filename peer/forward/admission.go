@@ -111,9 +111,8 @@ func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
 	}
 
 	r.ticket = r.f.o.Limiter.Enqueue(r.run.LimiterCaller(r.tries, r.liveness.lastSeen), grants...)
-	if len(grants) == len(r.run.Targets) && r.maxHold() == 0 { // no target can appear, and losing one ends nothing
-		changed = nil
-	}
+	keepsPlace := len(grants) == len(r.run.Targets) && r.maxHold() == 0 // no target can appear
+	responds := func(t run.Target) bool { return len(r.f.nodes(&t)) > 0 }
 
 	for {
 		select {
@@ -133,6 +132,11 @@ func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
 			return err
 
 		case <-changed:
+			changed = r.f.peersChanged()
+			if keepsPlace && slices.ContainsFunc(r.run.Targets, responds) {
+				continue // only an outage ends the wait for capacity
+			}
+
 		case <-r.wake:
 		case <-time.After(time.Until(r.run.Deadline)):
 		case <-r.ctx.Done():
