@@ -28,11 +28,11 @@ type storedGrant struct {
 	set    string
 }
 
-// findGrant reads the grant with an id, which need not exist yet.
+// findGrant reads the grant with an id, which need not exist yet. The result must not be modified.
 func findGrant(r storage.Reader, tenantID, grantID string) (*storedGrant, error) {
 	organization, partnerID, _ := strings.Cut(grantID, "/")
 
-	p, err := registry.FindPeering(r, organization)
+	p, err := registry.FindSharedPeering(r, organization)
 	unknown := fault.Is(err, fault.NotFound)
 	own, _ := registry.GetCluster(r) // without the record, no name is its own
 	namesOwn := organization == id.LocalPeerings || organization == own.Organization
@@ -254,6 +254,18 @@ func (s *Seller) GetGrant(ctx context.Context, read storage.Read, tenantID, gran
 		return err
 	})
 	return d, index, err
+}
+
+// GrantOffers returns the stored offers of one of a tenant's grants.
+func (s *Seller) GrantOffers(ctx context.Context, read storage.Read, tenantID, grantID string) (offers []registry.Offer, err error) {
+	err = s.store.View(ctx, read, func(r storage.Snapshot) error {
+		stored, err := getGrant(r, tenantID, grantID)
+		if err == nil {
+			offers = stored.offers
+		}
+		return err
+	})
+	return offers, err
 }
 
 // ListGrants returns a tenant's grants to other organisations.

@@ -276,6 +276,9 @@ func (w *grantWriter) storeGrant() error {
 	if set := tenancy.ManagedByAfterPut(w.former.set, w.Grant.ManagedBy); set != w.former.set {
 		g.SetManagedBy(w.tx, p.ID, set)
 	}
+	if p.Live() && reflect.DeepEqual(g, former) { // the other grants need no check then
+		return nil
+	}
 	return putGrants(w.tx, w.By, p, p.ExportsWith(*g))
 }
 

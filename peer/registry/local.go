@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -43,7 +44,7 @@ func IsLocalDomain(domain string) bool { return strings.HasSuffix(domain, localS
 
 // LocalPeeringsOf returns the local peerings in which a tenant sells or buys, also those that have ended.
 func LocalPeeringsOf(r storage.Reader, tenantID string) ([]Peering, error) {
-	found, err := searchRecords(r, true, tenantID)
+	found, err := searchRecords(r, true, jsonkv.DecodeRecentLarge, tenantID)
 	return slices.DeleteFunc(found, func(p Peering) bool {
 		return p.Local.SellerID != tenantID && p.Local.BuyerID != tenantID
 	}), err
@@ -176,7 +177,9 @@ func isLocalRecord(raw []byte) bool { return bytes.Contains(raw, []byte(`"local"
 
 // AllLocalPeerings returns the local peerings of all tenants. With an error, it returns those that it
 // has read before.
-func AllLocalPeerings(r storage.Reader) ([]Peering, error) { return searchRecords(r, true, "local") }
+func AllLocalPeerings(r storage.Reader) ([]Peering, error) {
+	return searchRecords(r, true, jsonkv.DecodeRecentLarge, "local")
+}
 
 // OrganizationOf returns the organisation that a principal belongs to, or "" for one of this cluster.
 // partners has the names of the organisations by trust domain.

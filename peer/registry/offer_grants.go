@@ -123,7 +123,7 @@ func errGivesAway(p *Peering, g *Grant, o *Offer) *fault.Error {
 // GrantsWithoutOffer returns the partners, as ORGANISATION/TENANT, whose grants let them run an agent
 // without an offer.
 func GrantsWithoutOffer(r storage.Reader, tenantID, agentID string) (partners []string, err error) {
-	peerings, err := searchPeerings(r, tenantID)
+	peerings, err := searchShared(r, tenantID)
 	for _, p := range peerings {
 		for i := range p.Exports {
 			g := &p.Exports[i]

@@ -144,13 +144,17 @@ func ListOffers(r storage.Reader, peeringID string) ([]Offer, error) {
 
 // GrantOffers returns the offers that are Under a grant of a peering, ordered by Position.
 func GrantOffers(r storage.Reader, peeringID string, g *Grant) ([]Offer, error) {
-	return selectOffers(r, peeringID, func(o *Offer) bool { return o.Under(g) })
+	return selectOffers(r, peeringID+"/"+g.TenantID, func(o *Offer) bool { return o.Under(g) })
 }
 
 // ExceedsMaxOffers reports whether a peering has more than MaxOffers.
 func ExceedsMaxOffers(r storage.Reader, peeringID string) (bool, error) {
-	keys, err := offerKeys(r, peeringID, func(*Offer) bool { return true })
-	if err != nil || len(keys) <= MaxOffers {
+	count := 0
+	err := r.Scan(storage.Prefix(offerIndex+peeringID+"/"), func(string, []byte) bool {
+		count++
+		return true
+	})
+	if err != nil || count <= MaxOffers {
 		return false, err
 	}
 
@@ -158,15 +162,17 @@ func ExceedsMaxOffers(r storage.Reader, peeringID string) (bool, error) {
 	return len(all) > MaxOffers, err
 }
 
-// offerKeys returns the keys of the offers that selectOffers reads.
-func offerKeys(r storage.Reader, peeringID string, wanted func(*Offer) bool) (keys []string, err error) {
+// selectOffers returns the wanted offers whose Position begins with the parts in under, and decodes no
+// others. wanted gets only the fields of Position.
+func selectOffers(r storage.Reader, under string, wanted func(*Offer) bool) ([]Offer, error) {
 	prefix := offerIndex
-	if peeringID != "" {
-		prefix += peeringID + "/"
+	if under != "" {
+		prefix += under + "/"
 	}
 
+	var keys []string
 	var o Offer
-	err = r.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+	err := r.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
 		if parts := strings.Split(key[len(offerIndex):], "/"); len(parts) == 4 {
 			o = Offer{PeeringID: parts[0], PartnerTenantID: parts[1], AgentID: parts[2], TenantID: parts[3]}
 			if wanted(&o) {
@@ -175,12 +181,6 @@ func offerKeys(r storage.Reader, peeringID string, wanted func(*Offer) bool) (ke
 		}
 		return true
 	})
-	return keys, err
-}
-
-// selectOffers is ListOffers for some offers, and decodes no others. wanted gets only the fields of Position.
-func selectOffers(r storage.Reader, peeringID string, wanted func(*Offer) bool) ([]Offer, error) {
-	keys, err := offerKeys(r, peeringID, wanted)
 	if err != nil {
 		return nil, err
 	}

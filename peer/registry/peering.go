@@ -118,11 +118,18 @@ func PagePeerings(r storage.Reader, after string, limit int) (page []Peering, ne
 // searchPeerings lists the peerings that have one of the texts as a value. It decodes no others: with ten thousand peerings, decoding
 // all of them would stop the store's only writer for a fifth of a second.
 func searchPeerings(r storage.Reader, texts ...string) ([]Peering, error) {
-	return searchRecords(r, false, texts...)
+	return searchRecords(r, false, jsonkv.DecodeRecentLarge, texts...)
+}
+
+// searchShared is searchPeerings for a caller that modifies nothing in the peerings. It copies no grants.
+func searchShared(r storage.Reader, text string) ([]Peering, error) {
+	return searchRecords(r, false, jsonkv.DecodeShared, text)
 }
 
 // searchRecords is searchPeerings for either the local peerings or the others.
-func searchRecords(r storage.Reader, local bool, texts ...string) (found []Peering, err error) {
+func searchRecords(
+	r storage.Reader, local bool, decode func(key string, raw []byte) (*Peering, error), texts ...string,
+) (found []Peering, err error) {
 	quoted := make([][]byte, len(texts))
 	for i, text := range texts {
 		if quoted[i], err = json.Marshal(text); err != nil {
@@ -136,7 +143,7 @@ func searchRecords(r storage.Reader, local bool, texts ...string) (found []Peeri
 			return true
 		}
 		var p *Peering
-		if p, bad = jsonkv.DecodeRecentLarge[Peering](key, raw); bad == nil {
+		if p, bad = decode(key, raw); bad == nil {
 			found = append(found, *p)
 		}
 		return bad == nil
@@ -153,11 +160,20 @@ func IsPeeringID(name string) bool { return strings.HasPrefix(name, string(id.Pe
 // The inviter chooses a peering's id, and could choose the name of a third organisation to receive
 // what is meant for that one. Such a name is refused with fault.Conflict.
 func FindPeering(r storage.Reader, name string) (Peering, error) {
+	shared, err := FindSharedPeering(r, name)
+	if err != nil {
+		return shared, err
+	}
+	return GetPeering(r, shared.ID)
+}
+
+// FindSharedPeering is FindPeering for a caller that modifies nothing in the peering.
+func FindSharedPeering(r storage.Reader, name string) (Peering, error) {
 	byID, err := GetPeering(r, name)
 	if IsPeeringID(name) || err != nil && !fault.Is(err, fault.NotFound) {
 		return byID, err
 	}
-	found, searchErr := searchPeerings(r, name)
+	found, searchErr := searchShared(r, name)
 	if searchErr != nil {
 		return Peering{}, searchErr
 	}

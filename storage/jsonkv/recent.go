@@ -40,13 +40,20 @@ func DecodeRecent[T any](key string, raw []byte) (*T, error) {
 // DecodeRecentLarge is DecodeRecent for a kind of record of which a few may be large. It keeps records
 // of any size.
 func DecodeRecentLarge[T any](key string, raw []byte) (*T, error) {
+	shared, err := DecodeShared[T](key, raw)
+	v := new(*shared)
+	detach(reflect.ValueOf(v).Elem())
+	return v, err
+}
+
+// DecodeShared is DecodeRecentLarge without the copy, so the caller must not modify what it gets.
+func DecodeShared[T any](key string, raw []byte) (*T, error) {
 	hash := xxhash.Sum64String(key)
 	slot := &recent[hash%recentSlots]
 	if len(raw) > maxRecentBytes {
 		slot = &recent[recentSlots+hash%largeSlots]
 	}
 
-	v := new(T)
 	var kept *T
 	if d := slot.Load(); d != nil && bytes.Equal(d.raw, raw) {
 		kept, _ = d.value.(*T)
@@ -54,13 +61,11 @@ func DecodeRecentLarge[T any](key string, raw []byte) (*T, error) {
 	if kept == nil {
 		kept = new(T)
 		if err := Decode(key, raw, kept); err != nil {
-			return v, err
+			return new(T), err
 		}
 		slot.Store(&decoded{bytes.Clone(raw), kept})
 	}
-	*v = *kept
-	detach(reflect.ValueOf(v).Elem())
-	return v, nil
+	return kept, nil
 }
 
 // detach turns a shallow copy into a deep one, apart from unexported fields.

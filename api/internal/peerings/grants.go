@@ -151,13 +151,11 @@ func (h Handler) PutGrant() error {
 // soldAgentWarnings returns what fails in the runs under the offers of a stored grant.
 func (h Handler) soldAgentWarnings(d *offer.GrantDefinition) []string {
 	// The error is ignored, because a warning is no reason to fail.
-	offers, _, _ := h.services.Seller.List(h.Context(), storage.Read{MinIndex: h.Index}, d.TenantID)
+	offers, _ := h.services.Seller.GrantOffers(h.Context(), storage.Read{MinIndex: h.Index}, d.TenantID, d.ID)
 
 	return h.warnings().OfImpact(d.TenantID, func(k *impact.Checker) (found []string) {
 		for _, o := range offers {
-			if o.Organization+"/"+o.PartnerTenantID == d.ID {
-				found = append(found, k.OfOffer(o.Offer)...)
-			}
+			found = append(found, k.OfOffer(o)...)
 		}
 		return found
 	})
