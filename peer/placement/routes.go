@@ -79,21 +79,32 @@ func (r *Routes) Subscribe(changed func()) { r.memory.Subscribe(changed) }
 
 // of returns a tenant's routes, the most specific first. They are shared and must not be modified.
 func (r *Routes) of(ctx context.Context, tenantID string, fresh bool) ([]*Route, error) {
-	if !fresh {
-		if known, all := r.memory.Get(); all {
-			return known[tenantID], nil
-		}
-	}
 	read := storage.Read{}
 	if fresh {
 		read.Consistency = storage.Linearizable
+		if err := r.memory.Refresh(ctx, read); err != nil {
+			return nil, err
+		}
 	}
+	if known, all := r.memory.Get(); all {
+		return known[tenantID], nil
+	}
+
 	var list []*Route
 	err := r.store.View(ctx, read, func(s storage.Snapshot) (err error) {
 		list, err = r.scan(s, tenantID)
 		return err
 	})
 	return list, err
+}
+
+// OfTenant returns a tenant's routes, ordered by id. They are shared and must not be modified.
+func (r *Routes) OfTenant(ctx context.Context, read storage.Read, tenantID string) ([]*Route, error) {
+	if err := r.memory.Refresh(ctx, read); err != nil {
+		return nil, err
+	}
+	routes, err := r.of(ctx, tenantID, false)
+	return slices.SortedFunc(slices.Values(routes), func(a, b *Route) int { return cmp.Compare(a.ID, b.ID) }), err
 }
 
 // precedence orders routes that match the same run: the most specific first, then the one with the

@@ -5,10 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/routestats"
-	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // RouteStats responds with the states of the targets of the tenant's routes, and the results of
@@ -19,7 +16,7 @@ func (h Handler) RouteStats() error {
 		return err
 	}
 
-	all, err := h.allRoutes(read)
+	all, err := h.services.Routes.OfTenant(h.Context(), read, h.Auth.TenantID)
 	if err != nil {
 		return err
 	}
@@ -32,15 +29,4 @@ func (h Handler) RouteStats() error {
 		return fault.New(fault.NotFound, "Route not found.")
 	}
 	return h.Result(index, err, http.StatusOK, reply.List("route_stats", reports))
-}
-
-// allRoutes returns the tenant's routes, by id.
-func (h Handler) allRoutes(read storage.Read) ([]*placement.Route, error) {
-	page, _, err := tenancy.First(h.Context(), read, h.Auth.TenantID, placement.MaxRoutes, h.services.Routes.List)
-
-	all := make([]*placement.Route, len(page))
-	for i := range page {
-		all[i] = &page[i]
-	}
-	return all, err
 }
