@@ -38,7 +38,7 @@ func (d *Directory) ListKeysOf(
 	}
 	err = d.store.View(ctx, read, func(r storage.Snapshot) (err error) {
 		index = r.Index()
-		list, next, err = Page(r, keyPlace(tenantID, ""), after, limit, selected)
+		list, next, err = SizedPage(r, keyPlace(tenantID, ""), after, limit, selected)
 		return err
 	})
 	return list, Cursor(tenantID, "keys", principalID, next), index, err

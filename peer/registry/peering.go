@@ -98,21 +98,23 @@ func GetPeering(r storage.Reader, peeringID string) (Peering, error) {
 
 // ListPeerings lists all peerings with other clusters, revoked ones too, ordered by id.
 func ListPeerings(r storage.Reader) ([]Peering, error) {
-	all, _, err := PagePeerings(r, "", math.MaxInt)
+	all, _, err := tenancy.Page(r, PeeringKeys, "", math.MaxInt, decodeListed)
 	return all, err
 }
 
 // PagePeerings is like ListPeerings, but returns at most limit peerings whose ids come after after. next is the id of the last one, or ""
 // if there are no others behind it.
 func PagePeerings(r storage.Reader, after string, limit int) (page []Peering, next string, err error) {
-	return tenancy.Page(r, PeeringKeys, after, limit, func(peeringID string, raw []byte) (p Peering, ok bool) {
-		if isLocalRecord(raw) {
-			return p, false
-		}
+	return tenancy.SizedPage(r, PeeringKeys, after, limit, decodeListed)
+}
 
-		ok = jsonkv.Decode(PeeringKeys+peeringID, raw, &p) == nil // otherwise the cache names it in the log
-		return p, ok
-	})
+func decodeListed(peeringID string, raw []byte) (p Peering, ok bool) {
+	if isLocalRecord(raw) {
+		return p, false
+	}
+
+	ok = jsonkv.Decode(PeeringKeys+peeringID, raw, &p) == nil // otherwise the cache names it in the log
+	return p, ok
 }
 
 // searchPeerings lists the peerings that have one of the texts as a value. It decodes no others: with ten thousand peerings, decoding

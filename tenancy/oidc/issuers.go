@@ -148,6 +148,11 @@ func (s *Issuers) List(ctx context.Context, read storage.Read) (all []Issuer, in
 	return s.stored.All(ctx, read)
 }
 
+// Page returns one page of the issuers, which belong to no tenant: see tenancy.Records.List.
+func (s *Issuers) Page(ctx context.Context, read storage.Read, _, cursor string, limit int) ([]Issuer, string, uint64, error) {
+	return s.stored.List(ctx, read, "", cursor, limit)
+}
+
 // SignIn is what a program needs for signing somebody in with an issuer. None of it is secret.
 type SignIn struct {
 	IssuerID      string   `json:"issuer_id"`

@@ -32,7 +32,7 @@ func (h Handler) Issuers() request.Resource[oidc.Issuer, oidc.Issuer] {
 
 // ListIssuers responds with the issuers whose tokens the cluster accepts.
 func (h Handler) ListIssuers() error {
-	return request.ListAll(h.Call, "issuers", h.services.Issuers.List, func(i oidc.Issuer) string { return i.ID })
+	return request.ListPage(h.Call, "issuers", h.services.Issuers.Page)
 }
 
 // ExplainToken says what a token may do here, and why.

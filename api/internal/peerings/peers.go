@@ -60,6 +60,11 @@ func (h Handler) ListPeers() error {
 		}
 		shown = append(shown, judgedPeer{p, h.peerVerdict(&page[i])})
 	}
+
+	if count := reply.PageLength(shown); count < len(shown) {
+		shown = shown[:count]
+		next = tenancy.Cursor(h.Auth.TenantID, "peers", "", peerPosition(page[count-1]))
+	}
 	return h.Reply(http.StatusOK, reply.Of("peers", shown), reply.Cursor(next),
 		reply.List("unreachable", h.services.Peers.Unreachable()))
 }

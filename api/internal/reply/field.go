@@ -1,6 +1,11 @@
 package reply
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/tenancy"
+)
 
 // Field is one field of a response. A value without a name is an object whose fields are all sent. A
 // response omits the zero Field.
@@ -48,4 +53,12 @@ func Created(isNew bool) int {
 		return http.StatusCreated
 	}
 	return http.StatusOK
+}
+
+// PageLength returns how many of the first items make a page, which ends once it has tenancy.PageBytes.
+func PageLength[T any](items []T) (count int) {
+	for size := 0; count < len(items) && size < tenancy.PageBytes; count++ {
+		size += len(rawjson.MustMarshal(items[count]))
+	}
+	return count
 }

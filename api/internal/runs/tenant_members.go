@@ -66,7 +66,12 @@ func (h Handler) listMemberAgents() error {
 	if err != nil {
 		return err
 	}
-	page, next, err := request.PageOf(h.Call, "agents", limit, all, func(a memberAgent) string { return a.ID })
+
+	agentID := func(a memberAgent) string { return a.ID }
+	page, next, err := request.PageOf(h.Call, "agents", limit, all, agentID)
+	if count := reply.PageLength(page); count < len(page) {
+		page, next, err = request.PageOf(h.Call, "agents", count, page, agentID)
+	}
 	return h.Result(h.services.Store.Status().Applied, err, http.StatusOK,
 		reply.List("agents", page), reply.Cursor(next))
 }
