@@ -36,8 +36,11 @@ func TooLate(r storage.Reader, st *state.State, in *state.InboundRecord, now tim
 // after its start.
 func longestRecentRun(r storage.Reader, st *state.State) (longestMS int64, known bool, err error) {
 	prefix := state.AgentPrefix(st.TenantID, st.AgentID)
+	created, _, _ := strings.Cut(st.ListEntry(), "/")
+	end := prefix + created + "0" // after all runs of that millisecond, which may start in any order
+
 	var runIDs []string
-	err = r.Scan(storage.Range{From: prefix, To: prefix + st.ListEntry(), Reverse: true}, func(key string, _ []byte) bool {
+	err = r.Scan(storage.Range{From: prefix, To: end, Reverse: true}, func(key string, _ []byte) bool {
 		_, runID, _ := strings.Cut(key[len(prefix):], "/")
 		runIDs = append(runIDs, strings.Clone(runID))
 		return len(runIDs) < searchedRuns
