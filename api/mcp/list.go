@@ -72,7 +72,12 @@ func (t *tools) List(ctx context.Context, cursor string) (list []server.Tool, ne
 		if size > maxPage {
 			return list, cursorPrefix + name, nil
 		}
-		tool := toolOf(name, agents[name])
+
+		a, err := t.withSchemas(ctx, agents[name])
+		if err != nil {
+			return nil, "", errors.New(describe(err))
+		}
+		tool := toolOf(name, a)
 		list = append(list, tool)
 		size += len(tool.Description) + len(tool.InputSchema) + len(tool.OutputSchema)
 	}
@@ -116,7 +121,19 @@ func (t *tools) agentNamed(ctx context.Context, name string) (*callable.Agent, e
 	if err == nil && agents[name] == nil {
 		err = fmt.Errorf("%w: unknown tool %.130q", server.ErrInvalidParams, name)
 	}
-	return agents[name], err
+	if err != nil {
+		return nil, err
+	}
+	return t.withSchemas(ctx, agents[name])
+}
+
+// withSchemas adds the schemas that the list omits for the tenant's own agents.
+func (t *tools) withSchemas(ctx context.Context, listed *callable.Agent) (*callable.Agent, error) {
+	if listed.Organization != "" {
+		return listed, nil
+	}
+	whole, err := t.OwnAgent(ctx, listed.ID)
+	return cmp.Or(whole, listed), err
 }
 
 // toolName returns an agent's id if clients accept it as the name of a tool, and otherwise a name that

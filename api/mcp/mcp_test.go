@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,6 +33,9 @@ func list(t *testing.T, agents ...callable.Agent) (tools []listedTool, pages int
 				JSONRPC: "2.0", ID: []byte("1"), Method: "tools/list", Params: fmt.Appendf(nil, `{"cursor":%q}`, cursor),
 			},
 			Agents: func(context.Context) ([]callable.Agent, error) { return agents, nil },
+			OwnAgent: func(_ context.Context, agentID string) (*callable.Agent, error) {
+				return &agents[slices.IndexFunc(agents, func(a callable.Agent) bool { return a.ID == agentID })], nil
+			},
 		})
 		var out struct {
 			Result struct {

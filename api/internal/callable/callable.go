@@ -32,7 +32,8 @@ type Agent struct {
 }
 
 // List lists by id the tenant's agents that aren't inactive, and the agents elsewhere to which the
-// tenant's routes lead. A member gets only the agents that its credential lists.
+// tenant's routes lead. A member gets only the agents that its credential lists. For anybody else, the
+// tenant's agents have no schemas, because their number has no limit; Own returns those.
 func List(
 	ctx context.Context, catalog *agent.Catalog, placer *placement.Placer, auth *tenancy.Auth,
 ) ([]Agent, error) {
@@ -44,7 +45,11 @@ func List(
 			return nil, err
 		}
 		for i := range page {
-			if a := &page[i]; a.Status != agent.Inactive {
+			a := &page[i]
+			if auth.Owner() == "" {
+				a.InputSchema, a.OutputSchema = nil, nil
+			}
+			if a.Status != agent.Inactive && ownership.MayRun(auth, a.ID) {
 				list = append(list, ofOwn(a))
 				own[a.ID] = true
 			}

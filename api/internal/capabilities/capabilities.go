@@ -112,7 +112,7 @@ func (h Handler) offerTenant(read storage.Read, offer *registry.Capabilities) er
 	}
 
 	list := func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]agent.Agent, string, uint64, error) {
-		page, next, index, err := h.services.Catalog.ListAgents(ctx, r, tenantID, cursor, limit)
+		page, next, index, err := h.listOutlines(ctx, r, tenantID, cursor, limit)
 		h.Index = index
 		return page, next, index, err
 	}

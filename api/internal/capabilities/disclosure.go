@@ -155,7 +155,7 @@ func (h Handler) grantedAgents(
 	found = make(map[string]*agent.Agent)
 
 	if slices.ContainsFunc(t.grants, func(g *registry.Grant) bool { return g.Agents == nil }) {
-		all, more, err := tenancy.First(h.Context(), read, t.ID, registry.MaxListed, h.services.Catalog.ListAgents)
+		all, more, err := tenancy.First(h.Context(), read, t.ID, registry.MaxListed, h.listOutlines)
 		if err != nil {
 			return nil, false, err
 		}
@@ -179,12 +179,28 @@ func (h Handler) grantedAgents(
 	for agentID := range named {
 		a, _, err := h.services.Catalog.GetAgent(h.Context(), read, t.ID, agentID)
 		if err == nil {
-			found[agentID] = a
+			found[agentID] = new(outline(a))
 		} else if !unlistable(err) {
 			return nil, false, err
 		}
 	}
 	return found, tooMany, nil
+}
+
+// outline returns what capabilities need of an agent. Whole agents would take up to 100 MiB.
+func outline(a *agent.Agent) agent.Agent {
+	return agent.Agent{ID: a.ID, Version: a.Version, OnlyTool: a.OnlyTool, ToolIDs: a.ToolIDs}
+}
+
+// listOutlines returns the outlines of one page of a tenant's agents.
+func (h Handler) listOutlines(
+	ctx context.Context, read storage.Read, tenantID, cursor string, limit int,
+) ([]agent.Agent, string, uint64, error) {
+	page, next, index, err := h.services.Catalog.ListAgents(ctx, read, tenantID, cursor, limit)
+	for i := range page {
+		page[i] = outline(&page[i])
+	}
+	return page, next, index, err
 }
 
 // discloseMissing adds the agents to caps that a grant names, but whose runs would all be refused. The grant
@@ -284,10 +300,17 @@ func (h Handler) discloseTools(
 
 // listTools adds a tenant's first tools to caps.
 func (h Handler) listTools(read storage.Read, tenantID string, caps *registry.Capabilities) error {
-	tools, _, err := tenancy.First(h.Context(), read, tenantID, registry.MaxListed, h.services.Catalog.ListTools)
-	for i := range tools {
-		caps.Tools = append(caps.Tools, registry.ToolOffered{ID: tools[i].ID})
+	list := func(ctx context.Context, r storage.Read, _, cursor string, limit int) ([]registry.ToolOffered, string, uint64, error) {
+		page, next, index, err := h.services.Catalog.ListTools(ctx, r, tenantID, cursor, limit)
+		offered := make([]registry.ToolOffered, len(page))
+		for i := range page {
+			offered[i].ID = page[i].ID
+		}
+		return offered, next, index, err
 	}
+
+	tools, _, err := tenancy.First(h.Context(), read, tenantID, registry.MaxListed, list)
+	caps.Tools = append(caps.Tools, tools...)
 	return err
 }
 

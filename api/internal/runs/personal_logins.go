@@ -169,6 +169,7 @@ func (h Handler) personalServers(read storage.Read) (servers []agent.Tool, _ uin
 		page, next, index, err := h.services.Catalog.ListTools(h.Context(), read, h.Auth.TenantID, cursor, catalogPage)
 		for _, t := range page {
 			if reachable(t.ID) && t.UsesPersonalLogins() {
+				t.Offers, t.LeftOut = nil, nil // they are large, and logins don't depend on them
 				servers = append(servers, t)
 			}
 		}
