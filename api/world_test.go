@@ -98,6 +98,19 @@ type world struct {
 
 	// deletePrefix removes records, as they are missing in an old store.
 	deletePrefix storage.Call[string, struct{}]
+	// edit writes records directly.
+	edit storage.Call[func(storage.Tx) error, struct{}]
+
+	// stopWorkers ends the execution of runs, so that a test can take their leases from sessions.
+	stopWorkers func()
+	sessions    *queue.Sessions
+}
+
+// defineEdit defines a command that runs a function, which only a store in memory can do.
+func defineEdit(reg *storage.Registry) storage.Call[func(storage.Tx) error, struct{}] {
+	return storage.Define(reg, "test.edit", func(tx storage.Tx, do func(storage.Tx) error) (struct{}, error) {
+		return struct{}{}, do(tx)
+	})
 }
 
 // cutArgs removes events of a run, as retention does.
@@ -144,6 +157,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		tx.DeleteRange(storage.Prefix(prefix))
 		return none, nil
 	})
+	w.edit = defineEdit(reg)
 	w.store = mem.New(mem.Options{Registry: reg})
 	record := registry.Cluster{ID: "clu_" + organization, Organization: organization, TrustDomain: w.org.CA.TrustDomain(), CA: w.org.CA.CertificatePEM()}
 	w.peerings = pairing.New(pairing.Options{
@@ -182,7 +196,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	w.must(err)
 	tools := tool.New(tool.Options{Kinds: map[string]tool.Kind{
 		tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), noFetch{}), tool.KindHTTP: askingKind{tool.NewWebhook(noFetch{})},
-		tool.KindAgent: tool.Agents{},
+		tool.KindAgent: tool.Agents{}, tool.KindWorker: &tool.Worker{},
 	}})
 	w.catalog = agent.New(agent.Options{Store: w.store, Commands: agentCommands, Builtins: tool.Builtins(), CheckTool: tools.Check, ToolWarnings: tools.Warnings})
 	toolLogins := toolauth.New(toolauth.Options{Store: w.store, Commands: toolauth.Define(reg, agentCommands)})
@@ -208,6 +222,8 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	runtime := loop.New(loop.Options{
 		StackID: "stk_a", Runs: w.runs.Service, History: w.runs.History, Leases: sessions, Agents: w.catalog, Tenants: w.tenants, Gateway: gateway, Tools: tools, Deltas: hub.Delta,
 	})
+	w.sessions = sessions
+	w.stopWorkers = sync.OnceFunc(runtime.Close)
 	ledgers := ledger.New(ledger.Options{Store: w.store, Commands: ledger.Define(reg, ledger.StoredRuns{}), ClusterID: record.ID, Peerings: w.others})
 	o := api.Options{
 		Executor: forward.NewExecutor(forward.ExecutorOptions{
@@ -250,7 +266,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		w.server.Drain(ctx)
-		runtime.Close()
+		w.stopWorkers()
 		sessions.Close()
 		w.runs.Close()
 		prices.Close()
