@@ -108,7 +108,7 @@ func grantCosts(t *testing.T, count int) (costs [2]time.Duration) {
 	s := newSalesFiles(t, pairUp(t, 1))
 	for i := range count {
 		s.writeFile(t, fmt.Sprint(i, ".yaml"), fmt.Sprintf(
-			"grant: {grant_id: acme/tnt_%d, offers: [{agent_id: %s, terms: {per_run_usd: 0.25}}]}\n", i, s.seller.Agent))
+			"grant: {grant_id: acme/tnt_%d, offers: [{agent_id: agt_x, terms: {per_run_usd: 0.25}}]}\n", i))
 	}
 
 	measure := func(verb string, times int) time.Duration {
