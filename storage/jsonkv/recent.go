@@ -57,9 +57,16 @@ func (l *largeRecords) add(d *decoded) {
 // of an earlier call if it can; the caller may change what it gets. Decoding a T must put no pointer,
 // slice or map into an unexported field, unless that is immutable.
 func DecodeRecent[T any](key string, raw []byte) (*T, error) {
+	shared, err := DecodeShared[T](key, raw)
+	v := new(*shared)
+	detach(reflect.ValueOf(v).Elem())
+	return v, err
+}
+
+// DecodeShared is DecodeRecent without the copy, so the caller must not modify what it gets.
+func DecodeShared[T any](key string, raw []byte) (*T, error) {
 	slot := &recent[xxhash.Sum64String(key)%recentSlots]
 
-	v := new(T)
 	var kept *T
 	if d := slot.Load(); d != nil && bytes.Equal(d.raw, raw) {
 		kept, _ = d.value.(*T)
@@ -67,13 +74,11 @@ func DecodeRecent[T any](key string, raw []byte) (*T, error) {
 	if kept == nil {
 		kept = new(T)
 		if err := Decode(key, raw, kept); err != nil {
-			return v, err
+			return new(T), err
 		}
 		keep(&decoded{slot: slot, raw: bytes.Clone(raw), value: kept})
 	}
-	*v = *kept
-	detach(reflect.ValueOf(v).Elem())
-	return v, nil
+	return kept, nil
 }
 
 func keep(d *decoded) {
