@@ -60,7 +60,7 @@ func run() error {
 	flag.IntVar(&b.clients, "clients", 64, "clients of each cluster in the measure elections")
 	flag.StringVar(&b.json, "json", "", "also write the figures to this file")
 	flag.StringVar(&b.profile, "profile", "", "write a CPU profile of the node under 64 callers to this file")
-	flag.StringVar(&b.only, "only", "", "take these measures only; docs/benchmarks.md lists them")
+	flag.StringVar(&b.only, "only", "", "take these measures only; tests/bench/README.md lists them")
 	flag.StringVar(&b.base, "base", "", "compare the agent and gateway workloads with a build of this commit, or with "+baselineName)
 	flag.BoolVar(&b.peers, "peers", false,
 		"also measure Restate, DBOS, Portkey, LiteLLM, HAProxy and etcd; needs root, npm, Python and PostgreSQL")
