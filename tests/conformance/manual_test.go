@@ -76,6 +76,18 @@ func TestManual_ReferenceIsShort(t *testing.T) {
 	}
 }
 
+// Users read the whole changelog before an upgrade. Earlier releases belong in docs/changelog.
+func TestManual_ChangelogIsShort(t *testing.T) {
+	text, err := mustTree(t).Read("CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if words := len(strings.Fields(string(text))); words > 2_500 {
+		t.Errorf("the changelog has %d words, want at most 2,500", words)
+	}
+}
+
 // TestManual_ChecksNameThePlace shows that each of these checks can fail.
 func TestManual_ChecksNameThePlace(t *testing.T) {
 	const index, tutorial, guide, releases = "docs/README.md", "docs/tutorials/a.md", "docs/how-to/b.md", "docs/stability.md"
