@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/allowance"
+	"github.com/nexixai/agentos/agent/run/internal/repeat"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
@@ -162,7 +163,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	}
 
 	args.request = rec.Request
-	args.InputHash = inputHash(agentID, rec.Request)
+	args.InputHash = repeat.InputHash(agentID, rec.Request)
 	return args, nil
 }
 

@@ -79,7 +79,7 @@ type CreateArgs struct {
 	// RetryOf and Succeeds are those of Meta.
 	RetryOf  string `json:"retry_of,omitempty"`
 	Succeeds string `json:"succeeds,omitempty"`
-	// Retries and EventMayRetry are those of Meta. InputHash selects the run's inputIndex.
+	// Retries and EventMayRetry are those of Meta. InputHash selects the run's repeat.InputIndex.
 	Retries       string `json:"retries,omitempty"`
 	EventMayRetry bool   `json:"event_may_retry,omitempty"`
 	InputHash     string `json:"input_hash,omitempty"`

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run/internal/note"
+	"github.com/nexixai/agentos/agent/run/internal/repeat"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 )
@@ -82,7 +83,7 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 		tx.Delete(state.ConversationKey(tenantID, e.ConversationID))
 	}
 	st.UnlinkFromSource(tx)
-	if err := leaveInputIndex(tx, st); err != nil {
+	if err := repeat.LeaveInputIndex(tx, st); err != nil {
 		return false, err
 	}
 	if err := file.DeleteResults(tx, tenantID, st.RunID); err != nil {

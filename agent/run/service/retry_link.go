@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/repeat"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 )
@@ -19,8 +20,8 @@ func (a *CreateArgs) linkRetry(tx storage.Tx, st *state.State) error {
 		return nil
 	}
 
-	index := inputIndexOf(a.TenantID, a.InputHash)
-	indexed, err := index.read(tx)
+	index := repeat.InputIndexOf(a.TenantID, a.InputHash)
+	indexed, err := index.Read(tx)
 	if err != nil {
 		return err
 	}
@@ -35,7 +36,7 @@ func (a *CreateArgs) linkRetry(tx storage.Tx, st *state.State) error {
 	}
 
 	if !slices.Equal(unfinished, indexed) {
-		index.write(tx, unfinished)
+		index.Write(tx, unfinished)
 	}
 	return nil
 }
