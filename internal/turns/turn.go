@@ -27,6 +27,7 @@ type Turn struct {
 	mu                sync.Mutex
 	read              int
 	long, held, ended bool
+	untilCommit       bool
 	since             time.Time   // of the slice
 	timer             *time.Timer // of the lapse
 }
@@ -51,6 +52,34 @@ func FromContext(ctx context.Context) *Turn {
 
 // Take marks the computation as long, and waits for a slot.
 func (t *Turn) Take() { t.step(freeBytes + 1) }
+
+// TakeUntilCommit is Take for a request that makes a change. Committed ends the Turn.
+func (t *Turn) TakeUntilCommit() {
+	if t == nil {
+		return
+	}
+
+	t.mu.Lock()
+	t.untilCommit = true
+	t.mu.Unlock()
+
+	t.Take()
+}
+
+// Committed says that a command of the computation has been committed. Only TakeUntilCommit makes
+// that the end: a search may commit a reservation, and then go on.
+func (t *Turn) Committed() {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if t.untilCommit {
+		t.ended = true
+		t.release()
+	}
+}
 
 // Read counts bytes that the computation has read from the store, and then continues like Continue.
 // It returns false if a long computation has no slot because its context has ended.

@@ -138,3 +138,33 @@ func TestTurn_Nested(t *testing.T) {
 		}
 	})
 }
+
+// A search commits a reservation for its embedding, and must still take turns afterwards.
+func TestTurn_Committed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := turns.New(turns.Options{Slots: 1})
+		waitOfOther := func() time.Duration {
+			began := time.Now()
+			_, other := q.Begin(t.Context(), "b")
+			defer other.End()
+			other.Take()
+			return time.Since(began)
+		}
+
+		_, change := q.Begin(t.Context(), "a")
+		change.TakeUntilCommit()
+		change.Committed()
+		change.Take()
+		if waited := waitOfOther(); waited != 0 {
+			t.Errorf("after a change: got a wait of %v, want none", waited)
+		}
+
+		_, search := q.Begin(t.Context(), "a")
+		defer search.End()
+		search.Committed()
+		search.Take()
+		if waitOfOther() == 0 {
+			t.Error("got no wait, want the search to hold the slot")
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -39,9 +40,9 @@ func (p *Placer) confirmDecision(ctx context.Context, a *run.Placing, routes []*
 
 	case a.Explain, !made.found():
 		polled := !a.Explain && p.poll(ctx, made.refusing)
-		return p.confirm(ctx, a, routes) || polled || p.confirmRefusals(ctx, made.refusing)
+		return p.confirm(ctx, a, routes) || polled || p.confirmPeerings(ctx, made.refusing)
 	}
-	return p.confirmRefusals(ctx, made.refusing)
+	return p.confirmPeerings(ctx, made.refusing)
 }
 
 // poll waits for new reports of the peerings, and for the grants in those. It reports whether there were any.
@@ -50,6 +51,7 @@ func (p *Placer) poll(ctx context.Context, peeringIDs []string) bool {
 		return false
 	}
 
+	turns.FromContext(ctx).Reset() // other tenants' computations must not wait for a peer
 	p.o.Poll(ctx, peeringIDs...)
 	if p.o.Local != nil {
 		_ = p.o.Local.Sync(ctx) // or the former grants decide
@@ -61,12 +63,6 @@ func (p *Placer) poll(ctx context.Context, peeringIDs []string) bool {
 // report. It reports whether there were any.
 func (p *Placer) confirm(ctx context.Context, a *run.Placing, routes []*Route) bool {
 	return p.confirmPeers(ctx, p.targetPeers(a, routes), isIdle) || p.confirmLocal(ctx, routes)
-}
-
-// confirmRefusals polls those of the refusing peerings that are idle, so that a target is used again soon
-// after its repair. It reports whether there were any.
-func (p *Placer) confirmRefusals(ctx context.Context, refusing []string) bool {
-	return len(refusing) > 0 && p.o.Confirm != nil && p.o.Confirm(ctx, refusing...)
 }
 
 // targetPeers returns the nodes to which a run may go.
@@ -92,7 +88,18 @@ func (p *Placer) confirmPeers(ctx context.Context, peers []Peer, selected func(P
 			ids = append(ids, peers[i].PeeringID)
 		}
 	}
-	return len(ids) > 0 && p.o.Confirm != nil && p.o.Confirm(ctx, ids...)
+	return p.confirmPeerings(ctx, ids)
+}
+
+// confirmPeerings polls those of the peerings that are idle, so that a target is used again soon after its
+// repair. It reports whether there were any.
+func (p *Placer) confirmPeerings(ctx context.Context, peeringIDs []string) bool {
+	if len(peeringIDs) == 0 || p.o.Confirm == nil {
+		return false
+	}
+
+	turns.FromContext(ctx).Reset() // as in poll
+	return p.o.Confirm(ctx, peeringIDs...)
 }
 
 // RemoteAgent returns one of RemoteAgents, or nil. Before it returns nil, it polls the idle and unpolled

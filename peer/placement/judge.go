@@ -21,7 +21,7 @@ const anyAgent, anyTenant = "", ""
 // is polled before the target is called refusing.
 func (p *Placer) Verdict(ctx context.Context, route *Route, i int) run.Verdict {
 	verdict, refusing := p.judge(ctx, route, i)
-	if p.confirmRefusals(ctx, refusing) {
+	if p.confirmPeerings(ctx, refusing) {
 		verdict, _ = p.judge(ctx, route, i)
 	}
 	return verdict
@@ -55,7 +55,7 @@ func (p *Placer) judge(ctx context.Context, route *Route, i int) (verdict run.Ve
 func (p *Placer) NodeVerdict(ctx context.Context, by *tenancy.Auth, node *registry.Peer) run.Verdict {
 	verdict, refuses := p.judgeNode(ctx, by, node)
 	mayBeOutdated := refuses && node.Idle
-	if !mayBeOutdated || !p.confirmRefusals(ctx, []string{node.PeeringID}) {
+	if !mayBeOutdated || !p.confirmPeerings(ctx, []string{node.PeeringID}) {
 		return verdict
 	}
 

@@ -17,7 +17,7 @@ import (
 // Do implements storage.Store. A caller keeps its turn until its command has been committed, so that few large
 // commands are queued before those of other tenants.
 func (s *Store) Do(ctx context.Context, cmd storage.Command) (any, uint64, error) {
-	defer turns.FromContext(ctx).End()
+	defer turns.FromContext(ctx).Committed()
 
 	o, err := s.propose(ctx, cmd, false)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -206,6 +207,7 @@ func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenanc
 			err = nil
 		}
 		if run.Overloaded(err) {
+			turns.FromContext(ctx).Reset()
 			retry.Wait(ctx, nil, refusalDelay)
 		}
 		return created{RunID: runID, Replayed: true}, index, err
@@ -217,14 +219,19 @@ func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenanc
 	return s.commands.create.Do(ctx, s.store, "", *args)
 }
 
-// mayScreenNow reports whether a forwarded run can be screened before it is stored. A run whose peer is full
-// would only be withdrawn again.
+// mayScreenNow reports whether a forwarded run can be screened before it is stored. A run whose first target is
+// full would only be withdrawn again.
 func (s *Service) mayScreenNow(a *CreateArgs, meta *run.Meta) bool {
 	standsAlone := a.Conversation == nil && len(a.Files) == 0 && a.ResumeOf == "" && meta.Origin == ""
 	if !a.sendable || a.OfferID != "" || !standsAlone {
 		return false
 	}
-	return !s.outlook(a, queue.Item{TenantID: a.TenantID, Priority: queue.Low}).Full
+	if s.peerOutlook == nil {
+		return true
+	}
+
+	first := []run.Target{*a.Forwarding.Target()}
+	return !s.peerOutlook(queue.Item{TenantID: a.TenantID, Priority: queue.Low}, first).Full
 }
 
 // stepsAt returns Placing.StepsAt for an input that goes on with the results of the client's tools.

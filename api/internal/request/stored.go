@@ -12,7 +12,11 @@ func (c *Call) OnlyReads() {
 // the policy of a model call, or encoded its response.
 func (c *Call) takeTurn() {
 	c.beginTurn()
-	c.turn.Take()
+	if c.onlyReads {
+		c.turn.Take()
+		return
+	}
+	c.turn.TakeUntilCommit()
 }
 
 func (c *Call) beginTurn() {
