@@ -113,6 +113,35 @@ func (g *group) full() bool {
 	return len(g.Events) >= groupEvents || g.size >= groupBytes || len(g.Hints.Requested) > 0
 }
 
+// stragglerTime is how long a group of steps waits for frames that were sent with its first one, and that
+// the stream's reader has yet to decode.
+const stragglerTime = time.Millisecond
+
+// addQueued adds the frames that have arrived. With mayWait, a group that has only steps waits for stragglers.
+func (g *group) addQueued(frames <-chan frame, mayWait bool) error {
+	var timeout <-chan time.Time
+	for !g.full() {
+		onlySteps := len(g.Events) > 0 && g.final == "" && g.turn != event.RunWaiting
+		if len(frames) == 0 && (!mayWait || !onlySteps) {
+			return nil
+		}
+		if len(frames) == 0 && timeout == nil {
+			timeout = time.After(stragglerTime)
+		}
+
+		select {
+		case one := <-frames:
+			if err := g.add(&one); err != nil {
+				return err
+			}
+			mayWait = mayWait && !one.delta
+		case <-timeout:
+			return nil
+		}
+	}
+	return nil
+}
+
 // appendFrames appends first and all frames that are queued behind it. It returns errDone after the run's final event.
 func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan frame) error {
 	it := r.run
@@ -121,13 +150,8 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 	g.Restores = it.Values != nil
 	g.deltas = &r.deltas
 	end := g.add(&first)
-	for more := true; more && end == nil && !g.full(); {
-		select {
-		case one := <-frames:
-			end = g.add(&one)
-		default:
-			more = false
-		}
+	if end == nil {
+		end = g.addQueued(frames, r.mayCollectSteps())
 	}
 	if g.final != "" {
 		r.returnTicket()

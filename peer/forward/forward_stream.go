@@ -15,6 +15,9 @@ import (
 // event stream. The first event then arrives after one round trip instead of two.
 const streamFeature = "forward_stream"
 
+// CollectSteps is the preference by which an origin lets the executor send several steps together.
+const CollectSteps = "collect-steps"
+
 // forward sends the run to a node. If that answers with the event stream, the stream is left in
 // r.opened and there is no body.
 func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
@@ -28,6 +31,9 @@ func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
 		return r.f.exchangeWithin(r.ctx, c, timeout)
 	}
 
+	if r.mayCollectSteps() {
+		c.Header = http.Header{"Prefer": {CollectSteps}}
+	}
 	response, timer, err := r.requestStream(r.ctx, c, timeout)
 	if err != nil {
 		return nil, err
@@ -44,9 +50,20 @@ func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
 	return readAnswer(response)
 }
 
+// mayCollectSteps reports whether nothing here depends on learning of a step at once. The fee of a
+// broker's run or of a parent depends on whether the supplier has begun. A step may rule out a
+// replacement, and the backlog of a full peer is measured by the starts of its runs.
+func (r *relay) mayCollectSteps() bool {
+	it := r.run
+	return it.Origin == "" && !it.Child && it.Failover == nil && r.capacityWait == 0
+}
+
 // requestStream is callWithTimer for a call that asks for an event stream.
 func (r *relay) requestStream(ctx context.Context, c Call, timeout time.Duration) (*http.Response, *time.Timer, error) {
-	c.Header = http.Header{"Accept": {"text/event-stream"}}
+	if c.Header == nil {
+		c.Header = make(http.Header)
+	}
+	c.Header.Set("Accept", "text/event-stream")
 	return r.callWithTimer(ctx, c, timeout)
 }
 

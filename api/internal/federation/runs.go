@@ -87,7 +87,8 @@ func (h Handler) streamAccepted(runID string, after, index uint64) bool {
 		return false
 	}
 	cursor.Filter(h.services.RunQueries.OriginFilter(h.Auth.TenantID, runID))
-	if h.services.RunQueries.ShowsOnlySteps(h.Context(), read, h.Auth.TenantID, runID) {
+	collects := h.Request.Header.Get("Prefer") == forward.CollectSteps
+	if collects && h.services.RunQueries.ShowsOnlySteps(h.Context(), read, h.Auth.TenantID, runID) {
 		cursor.Pace(stepInterval)
 	}
 

@@ -487,7 +487,8 @@ paths:
         there only; the same run again is answered alike. A refusal whose `details.refused_attempt` is set holds for good for that
         attempt. An error whose `details.not_taken` is true was answered before anything was asked of the store: that request has made
         no run. A run that has come through this cluster before, or through too many: 508. With `Accept: text/event-stream`
-        (feature `forward_stream`), a node may get the run's events after `origin.journal` as the answer.
+        (feature `forward_stream`), a node may get the run's events after `origin.journal` as the answer. With `Prefer: collect-steps`,
+        the steps of a withheld journal may arrive together.
       tags: [runs]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
       x-agentos-scope: runs:forward

@@ -78,6 +78,21 @@ func (a *aged) run(c *client.Client, agentID, program string) (runID string) {
 	return a.runIn(c, agentID, program, nil)
 }
 
+// sell creates a customer's run. The task receipt_lines is held back until both sides of the run have ended,
+// because the scheduler would otherwise decide whether that task needs one pass or two.
+func (a *aged) sell(customer *client.Client) {
+	hook := func(task string) {
+		if task == "receipt_lines" {
+			time.Sleep(50 * time.Millisecond)
+		}
+	}
+	member := a.running()[0].store
+	member.beforeView.Store(&hook)
+	defer member.beforeView.Store(nil)
+
+	a.run(customer, plainAgent, "/say done")
+}
+
 // runWithKey creates a run that its idempotency key keeps for a day.
 func (a *aged) runWithKey(c *client.Client, agentID string) {
 	a.plan.unkeyed = false

@@ -274,7 +274,7 @@ func ageingEvents() []ageingEvent {
 		{name: "a tenant is disabled", do: func(a *aged) { a.disable("tnt_new") }},
 		{name: "a tenant is deleted", do: func(a *aged) { a.remove("tnt_new", false) }},
 		{name: "a customer is added", do: newCustomer},
-		{name: "a run is sold", do: func(a *aged) { a.run(customer, plainAgent, "/say done") }},
+		{name: "a run is sold", do: func(a *aged) { a.sell(customer) }},
 		{name: "a customer is erased", prepare: func(a *aged) { a.disable(tenantID) }, do: func(a *aged) { a.remove(tenantID, true) }},
 		{name: newLeader, do: (*aged).changeLeader},
 	}
