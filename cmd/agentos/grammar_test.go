@@ -105,6 +105,22 @@ func TestGrammar_help(t *testing.T) {
 	}
 }
 
+// TestGrammar_switches: the help shows a switch by its name alone, and other flags with their values.
+func TestGrammar_switches(t *testing.T) {
+	a := testApp()
+	a.Run(t.Context(), []string{"apply", "--help"})
+	help := a.Out.(*bytes.Buffer).String()
+
+	for _, want := range []string{"--prune  ", "--help  ", "--set string  "} {
+		if !strings.Contains(help, want) {
+			t.Errorf("got no %q in the help:\n%s", want, help)
+		}
+	}
+	if strings.Contains(help, "true|false") || strings.Contains(help, "default false") {
+		t.Errorf("got the values of a switch in the help:\n%s", help)
+	}
+}
+
 // TestPut_otherID: a file with another id is refused before any node is called.
 func TestPut_otherID(t *testing.T) {
 	for command, field := range map[string]string{

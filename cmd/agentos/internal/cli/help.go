@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 )
@@ -57,6 +58,22 @@ func listCommands(b *strings.Builder, parent *cobra.Command, columns int) {
 	}
 }
 
+// plainValue hides a value's method IsBoolFlag, because of which pflag would print "--prune[=true|false]".
+type plainValue struct{ pflag.Value }
+
+// listFlags lists flags, and shows a switch by its name alone.
+func listFlags(flags *pflag.FlagSet, columns int) string {
+	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.VisitAll(func(flag *pflag.Flag) {
+		copied := *flag
+		if flag.Value.Type() == "bool" {
+			copied.Value = plainValue{flag.Value}
+		}
+		shown.AddFlag(&copied)
+	})
+	return shown.FlagUsagesWrapped(columns)
+}
+
 // help prints what a command is for and how it is used, in lines that fit the screen.
 func (a *App) help(cmd *cobra.Command, _ []string) {
 	columns := 80
@@ -81,8 +98,8 @@ func (a *App) help(cmd *cobra.Command, _ []string) {
 		fmt.Fprintf(&b, "Usage:\n  %s\n\n", cmd.UseLine())
 	}
 	if own := cmd.LocalNonPersistentFlags(); own.HasAvailableFlags() {
-		b.WriteString("Flags:\n" + own.FlagUsagesWrapped(columns) + "\n")
+		b.WriteString("Flags:\n" + listFlags(own, columns) + "\n")
 	}
-	b.WriteString("Flags of every command:\n" + cmd.Root().PersistentFlags().FlagUsagesWrapped(columns))
+	b.WriteString("Flags of every command:\n" + listFlags(cmd.Root().PersistentFlags(), columns))
 	fmt.Fprint(a.Out, b.String())
 }
