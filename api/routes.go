@@ -56,6 +56,8 @@ var apiRoutes = []Route{
 	at("GET", "/v1/runs/{run_id}/events", tenancy.RunsRead, runs.Handler.RunEvents).members(ownership.Run),
 	at("GET", "/v1/runs/{run_id}/receipt", tenancy.RunsRead, peerings.Handler.RunReceipt).customers(),
 	at("GET", "/v1/runs/{run_id}/context", tenancy.RunsRead, runs.Handler.RunContext),
+	at("POST", "/v1/run-deletions", tenancy.TenantsAdmin, runs.Handler.DeleteRuns),
+	at("GET", "/v1/run-deletions", tenancy.TenantsAdmin, runs.Handler.ListDeletions),
 	at("DELETE", "/v1/conversations/{conversation_id}", tenancy.RunsCreate, runs.Handler.DeleteConversation).members(ownership.Filtered),
 	at("GET", "/v1/calls", tenancy.RunsRead, runs.Handler.ListCalls).members(ownership.Filtered),
 	{

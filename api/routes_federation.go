@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
+	"github.com/nexixai/agentos/peer/propagation"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -63,6 +64,7 @@ var federationRoutes = []Route{
 	},
 	at("GET", "/v1/federation/runs/{run_id}/files/{file_id}", tenancy.RunsRead, federation.Handler.SendResult),
 	{Method: "POST", Template: "/v1/federation/runs:notify", Node: true, serve: by(federation.Handler.NotifyRuns)},
+	{Method: "POST", Template: propagation.Path, Node: true, serve: by(federation.Handler.ReceiveDeletion)},
 	{Method: "POST", Template: ledger.SyncPath, Node: true, MaxBody: ledger.MaxRequest, serve: by(federation.Handler.SyncLedger)},
 	{Method: "POST", Template: check.WayBackPath, Node: true, wait: never, serve: by(federation.Handler.ProbeWayBack)},
 	{Method: "GET", Template: "/v1/federation/health", Open: true, serve: (*call).federationHealth},

@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/replay"
@@ -84,6 +85,7 @@ type Options struct {
 	Chats      *chat.Service
 	Replays    *replay.Service
 	Resumes    *resume.Service
+	Deletions  *deletion.Service
 	Events     *event.Hub
 	Catalog    *agent.Catalog
 	// ToolLogins logs in to MCP servers that use OAuth.

@@ -59,7 +59,8 @@ func (s *Server) runServices(finder *warnings.Services) *runs.Services {
 		Organization: o.About.Organization, APIURL: o.About.APIURL,
 		Store: o.Store, Tenants: o.Tenants, Catalog: o.Catalog, Models: o.Models,
 		Runs: o.Runs, RunQueries: o.RunQueries, History: o.History, Replays: o.Replays, Resumes: o.Resumes,
-		Events: o.Events, ToolQueue: o.ToolQueue, ToolLogins: o.ToolLogins, AgentChecker: o.AgentChecker,
+		Deletions: o.Deletions,
+		Events:    o.Events, ToolQueue: o.ToolQueue, ToolLogins: o.ToolLogins, AgentChecker: o.AgentChecker,
 		Files: o.Files, Memory: o.Memory, Schedules: o.Schedules, Webhooks: o.Webhooks,
 		Placement: o.Placement, Seller: o.Seller, A2A: o.A2A, MCP: o.MCP,
 		Streams: s.node.Streams, Fetches: s.fetches, Behind: o.Behind,
@@ -113,7 +114,8 @@ func (s *Server) federationServices(judge *offerhealth.Judge) *federation.Servic
 	return &federation.Services{
 		Executor: o.Executor, RunQueries: o.RunQueries, Events: o.Events, Seller: o.Seller, OfferHealth: judge,
 		Ledger: o.Ledger, Introductions: o.Introductions, Peerings: o.Peerings, Checks: o.Checks, Received: o.Received,
-		Runs: func(c *request.Call) federation.Runs { return s.services.runs.For(c) },
+		Deletions: o.Deletions,
+		Runs:      func(c *request.Call) federation.Runs { return s.services.runs.For(c) },
 	}
 }
 

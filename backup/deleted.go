@@ -31,17 +31,27 @@ type deletedTenants struct {
 	// SealKey is the fingerprint of the cluster's first seal key, which a cluster that is restored from a backup keeps.
 	SealKey string            `json:"seal_key,omitempty"`
 	Tenants []json.RawMessage `json:"tenant_deletions"`
+	// Runs are the requests to delete runs and users' data.
+	Runs []tenancy.RunDeletion `json:"run_deletions,omitempty"`
 
 	byID map[string]tenancy.Deletion // what was read of Tenants
 }
 
-// deleted returns what the file has to contain, or nil if no tenant was deleted.
+// deleted returns what the file has to contain, or nil if nothing was deleted.
 func (t *Targets) deleted() ([]byte, error) {
 	stored, _ := t.gone.Get()
-	if len(stored) == 0 {
+	runs, _ := t.goneRuns.Get()
+	if len(stored)+len(runs) == 0 {
 		return nil, nil
 	}
-	list := deletedTenants{ClusterID: t.o.ClusterID, SealKey: t.o.FirstSealKey()}
+
+	list := deletedTenants{ClusterID: t.o.ClusterID, SealKey: t.o.FirstSealKey(), Tenants: []json.RawMessage{}}
+	list.Runs = make([]tenancy.RunDeletion, len(runs))
+	for i, key := range slices.Sorted(maps.Keys(runs)) {
+		if err := json.Unmarshal(runs[key], &list.Runs[i]); err != nil {
+			return nil, err
+		}
+	}
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		list.Tenants = append(list.Tenants, stored[key])
 	}
@@ -121,6 +131,20 @@ func deletedBeside(
 	}
 	deleted = slices.SortedFunc(maps.Values(own), func(a, b tenancy.Deletion) int { return strings.Compare(a.TenantID, b.TenantID) })
 	return deleted, slices.Sorted(maps.Keys(others)), nil
+}
+
+// deletedRunsBeside returns the deletions of runs in a cluster's list, which need not exist.
+func deletedRunsBeside(ctx context.Context, at place, names []string, clusterID string) ([]tenancy.RunDeletion, error) {
+	name := namePrefix + clusterID + deletedSuffix
+	if !slices.Contains(names, name) {
+		return nil, nil
+	}
+
+	list, err := readDeleted(ctx, at, name, clusterID)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return list.Runs, nil
 }
 
 // readDeleted reads the list of a cluster.

@@ -37,6 +37,8 @@ type Backup struct {
 	// Deleted are the tenants that the list beside the backup names as deleted in its cluster. ListErr says why the list can't be read.
 	Deleted []tenancy.Deletion
 	ListErr error
+	// DeletedRuns are that list's requests to delete runs and users' data.
+	DeletedRuns []tenancy.RunDeletion
 	// DeletedElsewhere are the ids of tenants that only clusters which were restored from this one's backups have deleted.
 	DeletedElsewhere []string
 	// Disputed are the ids of further tenants that the cluster or a copy of it deleted during a
@@ -87,6 +89,9 @@ func Open(ctx context.Context, s Source) (*Backup, error) {
 	var names []string
 	if names, b.ListErr = at.list(ctx); b.ListErr == nil {
 		b.Deleted, b.DeletedElsewhere, b.ListErr = deletedBeside(ctx, at, names, n)
+	}
+	if b.ListErr == nil {
+		b.DeletedRuns, b.ListErr = deletedRunsBeside(ctx, at, names, n.ClusterID)
 	}
 	if b.ListErr == nil && slices.Contains(names, disputedName(n.ClusterID)) {
 		b.ListErr = b.readDisputed(ctx, at, n.ClusterID)

@@ -65,12 +65,13 @@ type Options struct {
 
 // Targets are the backup targets of a cluster. While its node leads, it writes the backups. It is safe for concurrent use.
 type Targets struct {
-	o       Options
-	records tenancy.Records[Target]
-	cache   *cache.Cache[cache.Records]
-	gone    *cache.Cache[cache.Records] // the deleted tenants
-	task    *leader.Task
-	lists   map[string]writtenList // the list of deleted tenants that this leader has written, by target
+	o        Options
+	records  tenancy.Records[Target]
+	cache    *cache.Cache[cache.Records]
+	gone     *cache.Cache[cache.Records] // the deleted tenants
+	goneRuns *cache.Cache[cache.Records]
+	task     *leader.Task
+	lists    map[string]writtenList // the list of deleted tenants that this leader has written, by target
 
 	mu       sync.Mutex
 	failures map[string]int64
@@ -94,6 +95,7 @@ func New(o Options) *Targets {
 	wake := func(cache.Records) { t.task.Wake() }
 	t.cache = cache.New(cache.RecordOptions(o.Store, keys, "backup targets", wake))
 	t.gone = cache.New(cache.RecordOptions(o.Store, tenancy.DeletionKeys, "deleted tenants", wake))
+	t.goneRuns = cache.New(cache.RecordOptions(o.Store, tenancy.RunDeletionKeys, "deleted runs", wake))
 	return t
 }
 
@@ -104,6 +106,7 @@ func (t *Targets) Wake() { t.task.Wake() }
 func (t *Targets) Close() {
 	t.cache.Close()
 	t.gone.Close()
+	t.goneRuns.Close()
 }
 
 // Get returns a target, without its secret.

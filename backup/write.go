@@ -33,7 +33,7 @@ const (
 func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 	idle := t.task.Running() == 0 // before the refresh, which then has the result of the last backup
 	if err = t.cache.Refresh(ctx, storage.Read{Consistency: storage.Linearizable}); err == nil {
-		err = t.gone.Refresh(ctx, storage.Read{})
+		err = cmp.Or(t.gone.Refresh(ctx, storage.Read{}), t.goneRuns.Refresh(ctx, storage.Read{}))
 	}
 	if err != nil {
 		return 0, err

@@ -53,6 +53,7 @@ func (n *Node) openAgents(context.Context) error {
 		return err
 	}
 	n.openDeleter()
+	n.openDeletions()
 	n.openSchedules()
 	n.openLoop()
 	n.openForwarding()

@@ -39,6 +39,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Chats:            w.runs.Chat,
 		Replays:          w.runs.Replay,
 		Resumes:          w.runs.Resume,
+		Deletions:        w.deletions,
 		Events:           w.hub,
 		Catalog:          w.catalog,
 		ToolLogins:       w.toolAuth,

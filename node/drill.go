@@ -50,7 +50,7 @@ func runsInDrill(s *drill.State, task string) (runs, classified bool) {
 	switch task {
 	case "members", "session_expiry", "run_leases", "run_deadlines", "run_review", "tool_workers",
 		"receipt_lines", "tenant_deletion", "file_bucket", "run_trends", "tool_logins", "tool_sealing",
-		"backend_reviews", "rekey":
+		"backend_reviews", "rekey", "run_deletion":
 		return true, true
 	case "sweep", "run_retention", "audit_retention", "inbound_notes", "feed_cleanup":
 		return false, true

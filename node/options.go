@@ -40,6 +40,8 @@ type Options struct {
 
 	// Deletions are tenants that Restore deletes again, because they were deleted after the backup was made. Other functions ignore it.
 	Deletions []tenancy.Deletion
+	// RunDeletions are like Deletions, for the requests to delete runs and users' data.
+	RunDeletions []tenancy.RunDeletion
 	// Drill is for Restore and Recover.
 	Drill DrillOptions
 

@@ -33,6 +33,7 @@ func features() map[string]bool {
 		"reattach":         true,
 		"receipts":         true,
 		"refined_fees":     true,
+		"run_deletion":     true,
 		"run_limits":       true,
 		"run_resume":       true,
 		"run_waiting":      true,

@@ -32,6 +32,8 @@ type renewal struct {
 	Why        string `json:"why"` // restore or recover
 	// Deletions are the tenants that were deleted since the backup.
 	Deletions []tenancy.Deletion `json:"deletions,omitempty"`
+	// RunDeletions are the requests to delete runs that the backup may lack.
+	RunDeletions []tenancy.RunDeletion `json:"run_deletions,omitempty"`
 	// JoinSecret is that of the node's settings. The machines of a new place have another one than the backup knows.
 	JoinSecret *registry.JoinSecret `json:"join_secret,omitempty"`
 }
@@ -71,6 +73,9 @@ func (n *Node) renewed(ctx context.Context) error {
 	}
 	if again > 0 {
 		n.log.Info("repeating tenant deletions that are newer than the backup", zap.Int("tenants", again))
+	}
+	if err := n.w.deletions.DeleteAgain(ctx, r.RunDeletions); err != nil {
+		return fmt.Errorf("failed to repeat the deletions of runs: %w", err)
 	}
 	if r.Why == "restore" || n.drill() != nil {
 		err = n.w.runs.Reviewer.EndRestored(ctx)
@@ -270,7 +275,7 @@ func (n *Node) restore(
 	}
 	return n.dir.plan(renewal{
 		ClusterID: n.dir.id.ClusterID, StoreEpoch: n.dir.id.StoreEpoch, Why: "restore",
-		Deletions: n.o.Deletions, JoinSecret: secret,
+		Deletions: n.o.Deletions, RunDeletions: n.o.RunDeletions, JoinSecret: secret,
 	})
 }
 

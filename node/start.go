@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/postgres"
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/run/retention"
 	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/agent/schedule"
@@ -100,6 +101,7 @@ type services struct {
 	routes         *placement.Routes
 	placer         *placement.Placer
 	runs           *wiring.Parts
+	deletions      *deletion.Service
 	feed           *feed.Service
 	webhooks       *webhook.Service
 	schedules      *schedule.Service
@@ -161,7 +163,7 @@ func define() commands {
 	c.agent = agent.Define(reg)
 	c.feed = feed.Define(reg)
 	c.response = responsestore.Define(reg)
-	c.sweep = sweep.Define(reg, session.Expire, c.file.Expire, c.response.Expire)
+	c.sweep = sweep.Define(reg, session.Expire, c.file.Expire, c.response.Expire, retention.ExpireRemains)
 	c.issuers = oidc.Define(reg)
 	c.session = session.Define(reg)
 	c.backup = backup.Define(reg)

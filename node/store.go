@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/toolseal"
 	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
@@ -54,7 +55,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		HasWrongClock: func(serverID string) bool { return n.cluster.membership.HasWrongClock(serverID) },
 		OthersFull:    func() bool { return n.cluster.membership.OthersFull() },
 		Fatal:         n.exitOnStoreFailure, OpenFiles: n.w.descriptors.perEngine,
-		ScrubAfter:   []string{tenancy.DeletionKeys, toolseal.DoneKey},
+		ScrubAfter:   []string{tenancy.DeletionKeys, toolseal.DoneKey, deletion.ScrubKey},
 		ScrubIgnores: tenancy.IsPendingDeletion,
 		ScrubScope:   scrubScope, ScrubUnfinished: stillDeletes,
 		LeastApplied: func() uint64 { return n.cluster.membership.LeastApplied(context.Background()) },

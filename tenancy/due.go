@@ -56,7 +56,10 @@ func DueIndexes() (all []leader.Index) {
 }
 
 // dueKinds lists the kinds of due entries, of this package and of others.
-var dueKinds = [...]string{dueIdempotency, dueSecret, DueReservation, DueFile, DueSession, DueResponse, DueBudgetCounter}
+var dueKinds = [...]string{dueIdempotency, dueSecret, DueReservation, DueFile, DueSession, DueResponse, DueBudgetCounter, DueRunRemains}
+
+// DueRunRemains is the kind of due entry for what package retention keeps of deleted runs.
+const DueRunRemains = "run-remains"
 
 // DueBudgetCounter is the kind of due entry for the counters of package budget.
 const DueBudgetCounter = "budget-counter"

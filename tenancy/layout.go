@@ -72,6 +72,7 @@ func declareKinds(reg *storage.Registry) {
 		"tenant/{tenant}/budget_resumed/{window}",
 		dueKeys+"{kind}/{second}/{tenant}/{what}",
 		RetentionKeys+"{tenant}",
+		RunLinkKey("{tenant}", "{run}", "{kind}", "{id}"),
 	)
 	Transient.Declare(reg, "cmd/id/{command...}", "cmd/exp/{second}/{command...}")
 	Platform.Declare(reg, DeletionKeys+"{tenant}", platformChain+"audit/{sequence}", bootstrapKey)

@@ -90,6 +90,12 @@ func readReceiver(r storage.Reader, name string) (registered, error) {
 	return registered{}, err
 }
 
+// HasReceiver reports whether the cluster tells a receiver of its runs.
+func HasReceiver(r storage.Reader, name string) (bool, error) {
+	receiver, err := readReceiver(r, name)
+	return receiver.Name != "", err
+}
+
 func saveReceivers(tx storage.Tx, list []registered) error {
 	if len(list) == 0 {
 		tx.Delete(receiversKey)

@@ -57,6 +57,9 @@ func (b *Backfill) NoteDeleted(tx storage.Tx, run EndedRun) error {
 	return jsonkv.Set(tx, deletedKey(run.TenantID), &last)
 }
 
+// ForgetDeleted undoes NoteDeleted, because the archive may have been told to delete that run.
+func ForgetDeleted(tx storage.Tx, tenantID string) { tx.Delete(deletedKey(tenantID)) }
+
 // listDeleted returns the runs below a prefix, and at most limit of them unless that is 0.
 func listDeleted(r storage.Reader, prefix string, limit int) (runs []DeletedRun, err error) {
 	var damaged error

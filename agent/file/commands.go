@@ -50,6 +50,7 @@ func Define(reg *storage.Registry) *Commands {
 		"tenant/{tenant}/file-owner/{principal}/{file}",
 		"tenant/{tenant}/file-runs/{file}/{run}",
 		"tenant/{tenant}/run-files/{run}/{file}",
+		useKey("{tenant}", "{file}", "{run}"),
 	)
 	return c
 }
@@ -202,6 +203,9 @@ func Keep(tx storage.Tx, tenantID, runID string, fileIDs []string) error {
 		}
 		tx.Set(runKey(tenantID, fileID, runID), nil)
 		tx.Set(namedKey(tenantID, runID, fileID), nil)
+		if err := NoteUse(tx, tenantID, runID, fileID); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -302,6 +306,7 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err e
 // forget removes everything of a file but its record.
 func forget(tx storage.Tx, f *stored) error {
 	tx.DeleteRange(piecesOf(f.TenantID, f.ID))
+	tx.DeleteRange(storage.Prefix(useKey(f.TenantID, f.ID, "")))
 	tx.Delete(tenancy.DueKey(tenancy.DueFile, f.ExpiresAt, f.TenantID, f.ID))
 	if f.Key != "" {
 		tx.Delete(f.Key)

@@ -72,7 +72,8 @@ type database struct {
 	urlFile   string
 	clusterID string
 	tables    []*table
-	server    Server // nil outside of simulations
+	server    Server        // nil outside of simulations
+	queryIn   time.Duration // how long a query may take
 
 	// checkpoint is the least checkpoint that the next transaction must find. It is 0 outside of
 	// Sink.Copy, whose calls don't overlap.
@@ -84,7 +85,7 @@ type database struct {
 }
 
 func newDatabase(o *Options) *database {
-	d := &database{urlFile: o.URLFile, clusterID: o.ClusterID, tables: tables, server: o.Server}
+	d := &database{urlFile: o.URLFile, clusterID: o.ClusterID, tables: tables, server: o.Server, queryIn: answerIn}
 	d.useContent(o.Content != nil && o.ContentOn == nil)
 	return d
 }
@@ -409,7 +410,7 @@ func (d *database) query(ctx context.Context, t *table, sql string, args ...any)
 		return nil, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, answerIn)
+	ctx, cancel := context.WithTimeout(ctx, d.queryIn)
 	defer cancel()
 
 	rows, _ := d.conn.Query(ctx, sql, args...) // CollectRows returns the error

@@ -68,6 +68,9 @@ func (s *Sink) Copy(ctx context.Context, entries []feed.Entry, checkpoint int64)
 
 // copyRuns copies the runs of entries, and keeps about maxBytes of them in memory at a time.
 func (s *Sink) copyRuns(ctx context.Context, entries []feed.Entry) (out outcome, err error) {
+	s.copying.Lock()
+	defer s.copying.Unlock()
+
 	content := s.o.Content != nil
 	if s.o.ContentOn != nil {
 		if content, err = s.o.ContentOn(ctx); err != nil {
@@ -188,7 +191,7 @@ func (s *Sink) writeRuns(ctx context.Context, batch []runCopy) (refused []refuse
 		return nil, err
 	}
 
-	var events, contents, runs []row
+	var events, contents, owners, runs []row
 	for i := range batch {
 		c := &batch[i]
 		for _, raw := range c.Events {
@@ -201,10 +204,15 @@ func (s *Sink) writeRuns(ctx context.Context, batch []runCopy) (refused []refuse
 			key := []*string{&c.clusterID, &c.Run.TenantID, &c.Run.ID}
 			contents = append(contents, row{table: contentTable, values: append(key, c.content...)})
 		}
+		if c.Origin != "" || c.UserHash != "" {
+			owners = append(owners, row{table: ownersTable, values: []*string{
+				&c.clusterID, &c.Run.TenantID, &c.Run.ID, &c.Origin, optional(c.UserHash), at(&c.Run.CreatedAt),
+			}})
+		}
 		runs = append(runs, runRow(&c.clusterID, c.Run, c.last))
 	}
 
-	for rows := writeOrder(runs, slices.Concat(events, contents)); len(rows) > 0; {
+	for rows := writeOrder(runs, slices.Concat(owners, events, contents)); len(rows) > 0; {
 		n := 0
 		for size := 0; n < len(rows) && size < maxTransaction; n++ {
 			size += sizeOf(rows[n].values)

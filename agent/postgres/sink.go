@@ -63,6 +63,8 @@ type Sink struct {
 	o          Options
 	runs       *database
 	other      *database // a connection of its own, so that many runs don't hold up the audit log
+	deleting   *database
+	copying    sync.Mutex // held while runs are read and written
 	task       *leader.Task
 	usageSince map[string]time.Time // from which day on usage has to be copied, by tenant
 
@@ -80,12 +82,15 @@ var _ feed.Receiver = (*Sink)(nil)
 func New(o Options) *Sink {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Sink{o: o, copied: make(map[string]uint64), runs: newDatabase(&o), other: newDatabase(&o)}
+	s.deleting = newDatabase(&o)
+	s.deleting.queryIn = deleteIn
 	s.task = leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
 		Store: o.Store, Name: "postgres_records", Pass: s.copyRecords, Logger: o.Logger,
 		Begin: func() { s.usageSince = map[string]time.Time{} },
 		End: func() {
 			s.runs.close()
 			s.other.close()
+			s.deleting.close()
 		},
 	})
 	return s

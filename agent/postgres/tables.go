@@ -43,6 +43,10 @@ var (
 			"charge_usd numeric", "last_sequence bigint",
 		},
 	}
+	// ownersTable lets a deletion find the runs of a user or a buyer after they have left the store.
+	ownersTable = &table{name: "run_owners", keys: 3, columns: []string{
+		"cluster_id text", "tenant_id text", "run_id text", "origin text", "user_hash text", "created_at timestamptz",
+	}}
 	// Usage is copied again and again, and an equal row that is written leaves work for the database.
 	usageTable = &table{name: "usage", keys: 7, replaced: "agentos.usage.* IS DISTINCT FROM excluded.*", columns: []string{
 		"cluster_id text", "tenant_id text", "day date", "principal_id text", "agent_id text", "model text", "operation text",
@@ -57,7 +61,7 @@ var (
 	refusedTable = &table{name: "refused", keys: 3, columns: []string{"cluster_id text", "table_name text", "row_key text", "sqlstate text", "refused_at timestamptz"}}
 
 	// tables are created in this order.
-	tables = []*table{positionsTable, runsTable, eventsTable, usageTable, auditTable, refusedTable}
+	tables = []*table{positionsTable, runsTable, eventsTable, usageTable, auditTable, refusedTable, ownersTable}
 )
 
 // names returns the columns without their types.

@@ -175,8 +175,8 @@ func (s *Service) earlierRun(
 // beyondRepeatWindow reports whether an event's run was created at least trigger.RepeatWindow ago.
 func (s *Service) beyondRepeatWindow(ctx context.Context, tenantID, runID string) (bool, error) {
 	r, _, err := s.o.Queries.Get(ctx, storage.Read{}, tenantID, runID)
-	if fault.Is(err, fault.NotFound) { // it has just been deleted
-		return true, nil
+	if fault.Is(err, fault.NotFound) { // it has been deleted, which may have been on request
+		return time.Since(id.Time(runID)) >= trigger.RepeatWindow, nil
 	}
 
 	return err == nil && time.Since(r.CreatedAt) >= trigger.RepeatWindow, err

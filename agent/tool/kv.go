@@ -45,7 +45,18 @@ func (u User) Namespace() string {
 	if u.Origin == "" && id.Valid(u.ID) {
 		return namedUserNamespaces + u.ID
 	}
-	return fmt.Sprintf("%s%x", userNamespaces, sha256.Sum256([]byte(u.Origin+"\x00"+u.ID)))
+	return userNamespaces + tenancy.UserDigest(u.Origin, u.ID)
+}
+
+// UserNamespacePrefix begins the names of all users' namespaces.
+const UserNamespacePrefix = kvNamespace + ".user"
+
+// UserDigestOf returns the tenancy.UserDigest of the user whose namespace it is.
+func UserDigestOf(namespace string) string {
+	if userID, named := strings.CutPrefix(namespace, namedUserNamespaces); named {
+		return tenancy.UserDigest("", userID)
+	}
+	return strings.TrimPrefix(namespace, userNamespaces)
 }
 
 // IsBuyerNamespace reports whether a namespace to which a buyer's run has written is that buyer's

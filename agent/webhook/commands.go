@@ -163,6 +163,9 @@ func Notify(tx storage.Tx, tenantID string, news func() (*News, error)) error {
 	if err != nil {
 		return err
 	}
+	if len(hooks) > 0 {
+		tx.Set(tenancy.RunLinkKey(tenantID, n.Data.RunID, tenancy.LinkEvent, n.EventID), nil)
+	}
 	for _, w := range hooks {
 		d := &storedDelivery{Delivery: Delivery{ID: n.EventID, WebhookID: w.ID, Type: n.Type, Status: Pending, Timestamp: n.Time, Data: data, Attempts: []Attempt{}}}
 		d.Buyer = n.Buyer

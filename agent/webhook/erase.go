@@ -36,3 +36,25 @@ func EraseDelivery(tx storage.Tx, tenantID, key string) error {
 	}
 	return err
 }
+
+// EraseEvents is EraseDelivery for the deliveries of events to all of a tenant's webhooks.
+func EraseEvents(tx storage.Tx, tenantID string, eventIDs []string) error {
+	if len(eventIDs) == 0 {
+		return nil
+	}
+
+	table := newTable()
+	prefix := table.Key(tenantID, "")
+	var keys []string
+	err := tx.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+		for _, eventID := range eventIDs {
+			keys = append(keys, deliveryKey(tenantID, key[len(prefix):], eventID))
+		}
+		return true
+	})
+
+	for i := 0; i < len(keys) && err == nil; i++ {
+		err = EraseDelivery(tx, tenantID, keys[i])
+	}
+	return err
+}

@@ -23,6 +23,8 @@ type GrantDefinition struct {
 	Journal   string            `json:"journal,omitempty"`
 	Offers    []OfferDefinition `json:"offers,omitempty"`
 	ManagedBy string            `json:"managed_by,omitempty"`
+	// DeleteOnRequest promises to carry out the buyer's deletion requests without an administrator's decision.
+	DeleteOnRequest bool `json:"delete_on_request,omitempty"`
 	// ETag covers the grant and its offers. The node sets it.
 	ETag string `json:"etag,omitempty"`
 }

@@ -256,6 +256,8 @@ type OfferSummary struct {
 	Digest    string          `json:"digest"`
 	// OpenSchema says that the offer doesn't fix the agent's output schema.
 	OpenSchema bool `json:"open_schema,omitempty"`
+	// DeleteOnRequest says that the seller has promised to carry out deletion requests.
+	DeleteOnRequest bool `json:"delete_on_request,omitempty"`
 	// Unavailable says whether the seller expects runs to fail. It is nil if the seller doesn't say.
 	Unavailable *bool `json:"unavailable,omitempty"`
 	// BudgetResetsAt is set while the grant's budget has no room for a run under this offer.
@@ -283,6 +285,8 @@ type CatalogEntry struct {
 	Unavailable *bool `json:"unavailable,omitempty"`
 	// TimeoutMS is the time limit of the agent's runs, or 0 if the seller doesn't say.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
+	// DeleteOnRequest says that the seller has promised to carry out deletion requests.
+	DeleteOnRequest bool `json:"delete_on_request,omitempty"`
 	// RouteID and Accepted are set unless State is available.
 	RouteID  string `json:"route_id,omitempty"`
 	Accepted *Terms `json:"accepted,omitempty"`

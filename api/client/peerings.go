@@ -60,6 +60,8 @@ type Grant struct {
 	// Journal says what the caller sees of its runs: "withheld" for results only, or "full". A new
 	// grant withholds by default. In a grant that was read, "" means "full".
 	Journal string `json:"journal,omitempty"`
+	// DeleteOnRequest promises to carry out the buyer's deletion requests without an administrator's decision.
+	DeleteOnRequest bool `json:"delete_on_request,omitempty"`
 	// Explicit names the fields whose zero value is sent. Reading a grant sets it.
 	Explicit GrantFields `json:"-"`
 }

@@ -1,6 +1,7 @@
 package responses
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -92,16 +93,16 @@ func (x *exchange) Stores() bool { return x.store }
 func (x *exchange) PreviousID() string { return x.previousID }
 
 // Save implements models.ResponseExchange.
-func (x *exchange) Save(ctx context.Context, caller model.Caller, r *model.ChatResult) error {
+func (x *exchange) Save(ctx context.Context, caller model.Caller, runID string, r *model.ChatResult) error {
 	x.finish(r)
-	err := x.save(ctx, caller, r)
+	err := x.save(ctx, caller, runID, r)
 	if err != nil {
 		x.store, x.storeError = false, fault.Of(err)
 	}
 	return err
 }
 
-func (x *exchange) save(ctx context.Context, caller model.Caller, r *model.ChatResult) error {
+func (x *exchange) save(ctx context.Context, caller model.Caller, runID string, r *model.ChatResult) error {
 	passed := &r.PolicyOutcome
 	if caller.AgentID != "" { // a run's outcome isn't about this request
 		passed = nil
@@ -118,7 +119,13 @@ func (x *exchange) save(ctx context.Context, caller model.Caller, r *model.ChatR
 	if auth.PolicyContext, err = auth.PolicyContext.Join(r.RunContext); err != nil {
 		return err
 	}
+
+	owners := []string{caller.Tenant.UserHash("", cmp.Or(caller.UserID, auth.Principal.ID))}
+	if runID != "" {
+		owners = append(owners, caller.Tenant.RunHash("", runID))
+	}
 	return x.service.Put(ctx, &auth, &responsestore.Response{
+		Owners:      owners,
 		ID:          x.info.ID,
 		RetentionMS: caller.Tenant.RunRetentionMS,
 		Input:       encodeMessages(conversation),

@@ -71,6 +71,9 @@ const OfficeFiles Feature = 23
 // WebhookPauses covers the command that pauses or resumes a webhook, and the pause that a put keeps.
 const WebhookPauses Feature = 23
 
+// RunDeletion covers requests to delete runs, the tombstones of expired runs, and a grant's promise to delete.
+const RunDeletion Feature = 23
+
 // The keys that a gate reads. Package peer/registry writes them.
 const (
 	VersionKey = "cluster/version"

@@ -81,6 +81,16 @@ func Derive(p Prefix, from string, n int) string {
 	return string(p) + u.String()
 }
 
+// Time returns when New made an identifier, or the zero time for any other.
+func Time(identifier string) time.Time {
+	_, text, _ := strings.Cut(identifier, "_")
+	u, err := ulid.ParseStrict(text)
+	if err != nil {
+		return time.Time{}
+	}
+	return ulid.Time(u.Time())
+}
+
 // Valid reports whether s is a well-formed identifier: 1 to MaxLen bytes of [A-Za-z0-9._-], and not "." or "..".
 func Valid(s string) bool {
 	if len(s) == 0 || len(s) > MaxLen || s == "." || s == ".." {

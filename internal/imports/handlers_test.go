@@ -39,7 +39,7 @@ var handlerPackages = []handlerPackage{
 	}},
 	{name: "federation", imports: []string{"runs"}, only: []string{
 		"Executor", "RunQueries", "Events", "Seller", "OfferHealth", "Ledger", "Introductions", "Peerings", "Checks",
-		"Received", "Runs",
+		"Received", "Runs", "Deletions",
 	}},
 }
 

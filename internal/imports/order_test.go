@@ -25,7 +25,7 @@ var orders = []order{
 		".", "partner", "internal/trail", "internal/allowance", "internal/state", "internal/note", "internal/byprincipal",
 		"internal/partnerturn", "internal/repeat", "internal/resolution", "placeholder", "history", "query", "service",
 		"toolqueue", "chat", "resume", "replay", // the local path
-		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
+		"outbound", "inbound", "facts", "retention", "erasure", "deletion", "trend", "reconcile", "wiring",
 	}},
 	{"api/internal", []string{
 		"apidocs", "runbooks", "draft", "impact", "offerhealth", "callable", "reply", "request", "warnings",

@@ -3,6 +3,7 @@ package responsestore
 import (
 	"encoding/json"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -50,6 +51,8 @@ type record struct {
 	Batches int `json:"batches"`
 	// Heads are the last chunks of the texts.
 	Heads [textCount]string `json:"heads"`
+	// Owners is Response.Owners.
+	Owners []string `json:"owners,omitempty"`
 }
 
 // Commands are the commands that change stored responses.
@@ -61,15 +64,17 @@ type Commands struct {
 
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
-	c := &Commands{table: tenancy.Table[record]{
-		Part: "responses", Noun: "response", Plural: "responses", ID: func(r *record) string { return r.ID },
-	}}
+	c := &Commands{table: newTable()}
 	c.write = storage.Define(reg, "response.write", c.evalWrite)
 	c.remove = storage.Define(reg, "response.delete", c.evalRemove)
 	c.table.Declare(reg, "response", exportResponse)
 	tenancy.DeclareExported(reg, "response_content", textKey("{tenant}", "{chunk}"), exportChunk)
-	tenancy.Derived.Declare(reg, linkKey("{tenant}", "{chunk}"))
+	tenancy.Derived.Declare(reg, linkKey("{tenant}", "{chunk}"), ownerKey("{tenant}", "{owner}", "{response}"))
 	return c
+}
+
+func newTable() tenancy.Table[record] {
+	return tenancy.Table[record]{Part: "responses", Noun: "response", Plural: "responses", ID: func(r *record) string { return r.ID }}
 }
 
 func exportResponse(e tenancy.Entry) (any, error) {
@@ -149,6 +154,9 @@ func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err err
 		return none, err
 	case r == nil && a.Batch == 0:
 		r, added = &a.Record, overheadBytes
+		for _, owner := range r.Owners {
+			tx.Set(ownerKey(t.ID, owner, r.ID), strconv.AppendInt(nil, tx.Now().UnixMilli(), 10))
+		}
 	case r == nil || r.State == deleting:
 		return none, fault.New(fault.Timeout, "Timed out while storing the model's response.")
 	case a.Batch < r.Batches: // a retry, because the first answer was lost
@@ -247,6 +255,9 @@ func (c *Commands) discard(tx storage.Tx, r *record, budget *int) error {
 		tx.Delete(r.dueKey())
 		tx.Delete(c.table.Key(r.TenantID, r.ID))
 		freed += overheadBytes
+		for _, owner := range r.Owners {
+			tx.Delete(ownerKey(r.TenantID, owner, r.ID))
+		}
 	}
 	return quota.ReturnResponseBytes(tx, r.TenantID, freed)
 }

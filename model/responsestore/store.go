@@ -35,13 +35,15 @@ type Response struct {
 	Input [][]byte
 	// Settings and Output are non-empty JSON objects, whose members together are the response.
 	Settings, Output []byte
+	// Owners are the keyed hashes of its user and its run, by which a deletion finds it.
+	Owners []string
 }
 
 // Put stores a response under the data class and the region of auth. It returns fault.QuotaExceeded
 // if the tenant has no room.
 func (s *Store) Put(ctx context.Context, auth *tenancy.Auth, r *Response) error {
 	args := writeArgs{Keep: Kept, Record: record{
-		ID: r.ID, TenantID: auth.TenantID, PrincipalID: auth.Principal.ID,
+		ID: r.ID, TenantID: auth.TenantID, PrincipalID: auth.Principal.ID, Owners: r.Owners,
 		Bound: tenancy.PolicyContext{
 			DataClassification: auth.PolicyContext.DataClassification, Region: auth.PolicyContext.Region,
 		},

@@ -12,9 +12,12 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/carrier"
+	"github.com/nexixai/agentos/peer/link"
+	"github.com/nexixai/agentos/peer/propagation"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -26,13 +29,14 @@ const (
 	cancelStep     = "cancel"
 	limitStep      = "limit"
 	unknownRunStep = "unknown_run"
+	deletionStep   = "deletion"
 	agentStep      = "agent"
 	// agentPrompt is the input for a real agent. It contains nothing of any tenant.
 	agentPrompt = "This is a connection check. Answer with OK."
 )
 
 func (k *check) behaviorSteps() []string {
-	names := []string{forwardStep, repeatStep, resumeStep, cancelStep, limitStep, unknownRunStep}
+	names := []string{forwardStep, repeatStep, resumeStep, cancelStep, limitStep, unknownRunStep, deletionStep}
 	if k.req.AgentID != "" {
 		names = append(names, agentStep)
 	}
@@ -68,12 +72,34 @@ func (k *check) behavior(ctx context.Context) []Step {
 		steps = append(steps, skipped("the peer's release does not support run limits", limitStep)...)
 	}
 	steps = append(steps, k.timed(unknownRunStep, func() (string, error) { return k.unknownRun(ctx, grant) }))
+	steps = append(steps, k.timed(deletionStep, func() (string, error) { return k.emptyDeletion(ctx, grant) }))
 	if k.req.AgentID != "" {
 		steps = append(steps, k.timed(agentStep, func() (string, error) {
 			return k.req.AgentID + " completed a run", k.newRun(grant, k.req.AgentID, agentPrompt).complete(ctx)
 		}))
 	}
 	return steps
+}
+
+// emptyDeletion sends a deletion request that names nothing, so that no administrator has to decide.
+func (k *check) emptyDeletion(ctx context.Context, grant *registry.Grant) (string, error) {
+	if !k.caps.Supports[propagation.Feature] {
+		return "", skip("the peer's release takes no deletion requests")
+	}
+
+	request := propagation.Request{TenantID: grant.LocalTenantID, CallerTenantID: grant.TenantID}
+	request.Until = time.Now().UTC()
+	body, err := json.Marshal(request)
+	if err != nil {
+		return "", err
+	}
+
+	var answer propagation.Response
+	_, err = k.call(ctx, k.target, link.Request{Method: http.MethodPost, Path: propagation.Path, Body: body}, &answer)
+	if err == nil && answer.Deletion.Status != deletion.Deleted {
+		err = fmt.Errorf("the peer returned the status %.32q for an empty deletion request; expected deleted", answer.Deletion.Status)
+	}
+	return "the peer takes deletion requests", err
 }
 
 // grant returns the peer's grant for the check's runs, or nil. It prefers one that allows cancelling.

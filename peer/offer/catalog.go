@@ -88,6 +88,8 @@ type Entry struct {
 	Unavailable *bool `json:"unavailable,omitempty"`
 	// TimeoutMS is the time limit of the agent's runs, or 0 if the seller doesn't say.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
+	// DeleteOnRequest says that the seller has promised to carry out deletion requests.
+	DeleteOnRequest bool `json:"delete_on_request,omitempty"`
 	// RouteID and Accepted are set if the tenant uses the offer.
 	RouteID  string             `json:"route_id,omitempty"`
 	Accepted *negotiation.Terms `json:"accepted,omitempty"`
@@ -103,7 +105,7 @@ func newEntry(organization string, o *registry.OfferSummary, details *agent.Deta
 	e := Entry{
 		Organization: organization, AgentID: o.AgentID, Conditions: o.At(time.Now()), Digest: o.Digest,
 		Details: details, Stale: details == nil, SeenAt: seen.UTC(), State: Available,
-		sellerDigest: o.Digest, openSchema: o.OpenSchema,
+		sellerDigest: o.Digest, openSchema: o.OpenSchema, DeleteOnRequest: o.DeleteOnRequest,
 	}
 	if !e.Stale {
 		e.Unavailable = o.Unavailable

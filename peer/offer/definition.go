@@ -32,6 +32,8 @@ type GrantDefinition struct {
 	Journal   string       `json:"journal,omitempty"`
 	Offers    []Definition `json:"offers,omitempty"`
 	ManagedBy string       `json:"managed_by,omitempty"`
+	// DeleteOnRequest promises to carry out the buyer's deletion requests without an administrator's decision.
+	DeleteOnRequest bool `json:"delete_on_request,omitempty"`
 	// ETag identifies the stored grant and its offers, and is ignored in a put.
 	ETag string `json:"etag,omitempty"`
 }

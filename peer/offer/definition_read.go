@@ -122,6 +122,7 @@ func (c *Commands) showGrant(r storage.Reader, s *storedGrant, now time.Time) (*
 	d := &GrantDefinition{
 		ID: s.id(), TenantID: g.LocalTenantID, Scopes: sortedScopes(g.Scopes), Quotas: g.Quotas,
 		MaxDataClassification: g.MaxDataClassification, ManagedBy: s.set, ETag: `"` + s.edition() + `"`,
+		DeleteOnRequest: g.DeleteOnRequest,
 	}
 
 	for i := range s.offers {

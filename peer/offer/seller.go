@@ -310,10 +310,11 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 				continue
 			}
 			details := s.commands.details(r, o.TenantID, a)
+			grant, _ := p.Export(o.PartnerTenantID)
 			timeoutMS := s.commands.timeoutMS(r, o.TenantID, a)
 			list = append(list, Published{Details: details, TimeoutMS: timeoutMS, OfferSummary: registry.OfferSummary{
 				TenantID: o.PartnerTenantID, AgentID: o.AgentID, Conditions: o.Conditions, Digest: details.Digest(),
-				OpenSchema: !o.FixesSchema(),
+				OpenSchema: !o.FixesSchema(), DeleteOnRequest: grant.DeleteOnRequest,
 			}})
 		}
 		return err

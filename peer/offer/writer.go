@@ -86,7 +86,7 @@ func (w *grantWriter) defineGrant() error {
 	given := registry.Grant{
 		TenantID: w.former.grant.TenantID, LocalTenantID: w.former.grant.LocalTenantID, Scopes: d.Scopes, Quotas: d.Quotas,
 		Agents: append([]string{}, d.Agents...), MaxDataClassification: d.MaxDataClassification,
-		Journal: cmp.Or(d.Journal, d.defaultJournal()),
+		Journal: cmp.Or(d.Journal, d.defaultJournal()), DeleteOnRequest: d.DeleteOnRequest,
 	}
 	if given.Scopes == nil {
 		given.Scopes = registry.OfferScopes()

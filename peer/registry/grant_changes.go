@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -40,6 +41,11 @@ func (p *Peering) ExportsWith(g Grant) []Grant {
 func PutGrants(tx storage.Tx, by tenancy.By, p *Peering, exports []Grant) (none Peering, err error) {
 	if err := ValidateExports(exports); err != nil {
 		return none, err
+	}
+	if slices.ContainsFunc(exports, func(g Grant) bool { return g.DeleteOnRequest }) {
+		if err := feature.RunDeletion.Require(tx); err != nil {
+			return none, err
+		}
 	}
 	if err := p.protectOffers(tx, exports); err != nil {
 		return none, err

@@ -24,6 +24,8 @@ type Grant struct {
 	MaxDataClassification string `json:"max_data_classification,omitempty"`
 	// Journal is JournalFull or JournalWithheld; "" means JournalFull.
 	Journal string `json:"journal,omitempty"`
+	// DeleteOnRequest promises to carry out the buyer's deletion requests without an administrator's decision.
+	DeleteOnRequest bool `json:"delete_on_request,omitempty"`
 }
 
 // GrantQuotas limit what the other side uses under one grant, within the tenant's own quotas.

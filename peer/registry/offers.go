@@ -90,6 +90,8 @@ type OfferSummary struct {
 	Digest string `json:"digest"`
 	// OpenSchema says that the offer doesn't fix the agent's output schema, which is then no term.
 	OpenSchema bool `json:"open_schema,omitempty"`
+	// DeleteOnRequest says that the seller has promised to carry out deletion requests.
+	DeleteOnRequest bool `json:"delete_on_request,omitempty"`
 	// Unavailable says whether the agent's runs are known to fail, and not why. It is nil if the seller doesn't say.
 	Unavailable *bool `json:"unavailable,omitempty"`
 	// BudgetResetsAt is set while the grant's budget has no room for a run under this offer.

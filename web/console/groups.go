@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/web/console/internal/apiimport"
 	"github.com/nexixai/agentos/web/console/internal/backends"
 	"github.com/nexixai/agentos/web/console/internal/connections"
+	"github.com/nexixai/agentos/web/console/internal/deletions"
 	"github.com/nexixai/agentos/web/console/internal/documents"
 	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/targets"
@@ -22,7 +23,7 @@ func groups() []ui.Group {
 	converters := ui.NewConverters()
 	return []ui.Group{
 		backends.Group(), apiimport.Group(converters), documents.Group(converters), partners.Group(), trends.Group(),
-		connections.Group(), targets.Group(), toolcheck.Group(),
+		connections.Group(), targets.Group(), toolcheck.Group(), deletions.Group(),
 	}
 }
 

@@ -206,6 +206,11 @@ func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, e
 		if err := releaseSlice(tx, st); err != nil {
 			return err
 		}
+		if !a.Why.Unsent {
+			if err := linkRefuser(tx, st, f); err != nil {
+				return err
+			}
+		}
 		f.Phase, f.Sent = run.Held, nil
 		st.WithdrawOffer()
 		left := recordRefusal(f, a.Why)

@@ -27,6 +27,8 @@ type Journal struct {
 	Sequence uint64
 	// PrincipalID is who created the run.
 	PrincipalID string
+	// Origin is Subject.Origin, and UserHash the keyed hash of the subject's user, or "".
+	Origin, UserHash string
 	// ChargeUSD is set by JournalWithCharge, for an ended run that was sold or bought at a price.
 	ChargeUSD *float64
 }
@@ -76,6 +78,10 @@ func (s *Service) journal(ctx context.Context, tenantID, runID string, last uint
 			}
 		}
 
+		if err := j.setOwner(r, st, rec); err != nil {
+			return err
+		}
+
 		j.Sequence = st.Sequence
 		j.PrincipalID = rec.Auth.Principal.ID
 		j.Traceparent, j.ParentSpan, j.Elsewhere = rec.Traceparent, rec.ParentSpan, st.Remote.ToPeer()
@@ -89,6 +95,20 @@ func (s *Service) journal(ctx context.Context, tenantID, runID string, last uint
 		})
 	})
 	return j, err
+}
+
+func (j *Journal) setOwner(r storage.Reader, st *state.State, rec *state.Record) error {
+	subject, err := SubjectOf(r, st, rec, j.Run.Context.UserID)
+	j.Origin = subject.Origin
+	if err != nil || subject.UserID == "" {
+		return err
+	}
+
+	tenant, err := tenancy.GetTenant(r, st.TenantID)
+	if err == nil {
+		j.UserHash = tenant.UserHash(subject.Origin, subject.UserID)
+	}
+	return err
 }
 
 // DeclareExports declares the keys of runs that are part of a tenant's export.

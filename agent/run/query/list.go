@@ -25,7 +25,7 @@ import (
 type Filter struct {
 	AgentID string
 	Status  run.Status
-	// UserID is that of the run's context. It selects no runs of other organisations, whose users are others.
+	// UserID is that of the run's context. It selects runs of a partner only if the filter names that partner.
 	UserID         string
 	ConversationID string
 
@@ -148,7 +148,7 @@ func (f *Filter) index(tenantID string) (walk list, also []list) {
 		lists = append(lists, listOf(state.AgentPrefix(tenantID, f.AgentID)))
 	}
 	if f.UserID != "" {
-		lists = append(lists, listOf(state.UserPrefix(tenantID, f.UserID)))
+		lists = append(lists, f.userList(tenantID))
 	}
 	if f.conversation != "" {
 		lists = append(lists, listOf(f.conversation))
@@ -323,16 +323,14 @@ func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err
 	}
 	_, runID, _ := strings.Cut(entry, "/")
 	st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
-	ok = err == nil && (f.UserID == "" || !st.Remote.FromPeer()) && (f.Status != run.StatusWaiting || !st.Status.Final())
+	ok = err == nil && (f.Status != run.StatusWaiting || !st.Status.Final())
 	if ok && f.Owner != "" { // other roles can name any user
 		var owner string
 		owner, err = readOwner(r, st.Keys)
 		ok = owner == f.Owner
 	}
-	if ok && f.UserID != "" && st.ParentID != "" {
-		var rec *state.Record
-		rec, err = state.ReadRecord(r, st.Keys)
-		ok = err == nil && rec.Origin == ""
+	if ok && f.UserID != "" {
+		ok, err = f.matchesUser(r, st)
 	}
 	if ok && f.Status == run.StatusWaiting {
 		var w *run.Waiting

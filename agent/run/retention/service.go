@@ -32,6 +32,7 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 	c.expire = storage.Define(reg, "run.expire", c.evalExpire)
 	c.clear = storage.Define(reg, "run.clear", evalClear)
 	reg.Declare(agent.HasRuns(hasRuns))
+	tenancy.Derived.Declare(reg, tombstoneKey("{tenant}", "{hash}", "{run}"))
 	return c
 }
 
@@ -111,7 +112,7 @@ func (c *Commands) evalExpire(tx storage.Tx, a expireArgs) (n int, err error) {
 	}
 	var gone []service.ExpiredRun
 	for runs := range slices.Chunk(expired, together) {
-		deleted, err := service.DeleteRuns(tx, a.TenantID, runs)
+		deleted, err := deleteExpired(tx, a.TenantID, runs)
 		if err != nil {
 			return 0, err
 		}

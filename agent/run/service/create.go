@@ -49,6 +49,9 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 	}
 	if done.Replayed || done.Waits {
 		r, at, err := s.queries.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, done.RunID)
+		if fault.Is(err, fault.NotFound) {
+			err = fault.New(fault.Conflict, "The run of this idempotency key has been deleted.").With("field", "idempotency_key")
+		}
 		return r, done.RunID != args.RunID, max(index, at), err
 	}
 

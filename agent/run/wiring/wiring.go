@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/run/erasure"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/inbound"
@@ -38,6 +39,7 @@ type Commands struct {
 	Inbound   *inbound.Commands
 	Reconcile *reconcile.Commands
 	Erasure   *erasure.Commands
+	Deletion  *deletion.Commands
 
 	tenants   *tenancy.Commands
 	agents    *agent.Commands
@@ -58,6 +60,7 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 		Inbound:   inbound.Define(reg, tenants, agents, runs),
 		Reconcile: reconcile.Define(reg, agents),
 		Erasure:   erasure.Define(reg),
+		Deletion:  deletion.Define(reg),
 		tenants:   tenants,
 		agents:    agents,
 		toolQueue: toolqueue.Define(reg),

@@ -5,6 +5,7 @@ package attention
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -14,7 +15,7 @@ import (
 
 // A Warning is something that needs attention.
 type Warning struct {
-	// Topic is cluster, backends, backups or peers.
+	// Topic is cluster, backends, backups, peers or deletions.
 	Topic string
 	Text  string
 	// Fault says that something doesn't work now.
@@ -68,6 +69,7 @@ func Read(ctx context.Context, r Reader) *Report {
 		{"backends", operator || tenantAdmin, readBackends},
 		{"backups", operator, readBackups},
 		{"peers", r.May("peers:read"), readPeers},
+		{"deletions", r.May("tenants:admin"), readDeletions},
 	}
 
 	report.Ready, _ = r.API.Ready(ctx) // the callers report a node that doesn't respond
@@ -114,6 +116,26 @@ func readBackends(ctx context.Context, r Reader) (warnings []Warning, err error)
 		case b.Reason != "":
 			warnings = append(warnings, warn("backends", "The model backend %s: %s", b.Name, b.Reason))
 		}
+	}
+	return warnings, nil
+}
+
+// readDeletions returns one warning for each buyer whose deletion requests wait for a decision.
+func readDeletions(ctx context.Context, r Reader) (warnings []Warning, err error) {
+	waiting := map[string]int{}
+	for d, err := range r.API.RunDeletions().All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if d.Status == "waiting" {
+			waiting[d.Buyer]++
+		}
+	}
+
+	for _, buyer := range slices.Sorted(maps.Keys(waiting)) {
+		warnings = append(warnings, warn("deletions",
+			"Deletion requests of %s wait for your decision (%d); review them with 'agentos runs delete --buyer %[1]s'.",
+			buyer, waiting[buyer]))
 	}
 	return warnings, nil
 }

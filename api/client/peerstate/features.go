@@ -37,6 +37,7 @@ func WithoutFeature(name string) string {
 		"output_schema":    "the peer gets no runs with an output schema",
 		"approve_all":      "the peer gets no runs that need approval of every tool call",
 		"run_resume":       "the peer gets no runs that resume an earlier run",
+		"run_deletion":     "the peer gets no requests to delete a user's data",
 		"chat_input":       "the peer gets no runs with system messages or client tools",
 		"input_messages":   "the peer takes only the first turn of a conversation",
 		"run_waiting":      "runs there can't wait for a person, a timer or an agent",

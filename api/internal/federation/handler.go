@@ -33,6 +33,7 @@ type Services struct {
 	Introductions *introduction.Service
 	Peerings      Peerings
 	Checks        Checks
+	Deletions     Deletions
 
 	// Received counts a peer's forward as accepted or refused. It may be nil.
 	Received func(organization, outcome string)

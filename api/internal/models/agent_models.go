@@ -94,7 +94,7 @@ func (h Handler) agentProducer(
 	}
 
 	h.ignoreParameters(started.Ignored)
-	h.Writer.Header().Set("X-AgentOS-Run-Id", started.RunID())
+	h.Writer.Header().Set(runHeader, started.RunID())
 	answered := false // stays false if the connection is cut by a panic, which leaves no error
 	complete := func(sink func(model.Delta) error) (*model.ChatResult, error) {
 		r, err := started.Answer(h.Context(), sink)
@@ -211,3 +211,6 @@ func (h Handler) runRetention(t *tenancy.Tenant, agentID string, own *agent.Agen
 	followed, err := h.services.Catalog.FollowedRetention(h.Context(), t.ID, agentID)
 	return cmp.Or(followed, t.RunRetentionMS), err
 }
+
+// runHeader names the run that answers a call.
+const runHeader = "X-AgentOS-Run-Id"

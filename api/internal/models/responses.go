@@ -49,7 +49,7 @@ type ResponseExchange interface {
 	// PreviousID returns the id of the response that the request continues, or "".
 	PreviousID() string
 	// Save stores the response. If saving fails, the response says so, and can still be sent.
-	Save(ctx context.Context, caller model.Caller, r *model.ChatResult) error
+	Save(ctx context.Context, caller model.Caller, runID string, r *model.ChatResult) error
 }
 
 // CreateResponse serves a chat request in OpenAI's Responses format, and stores the response if the
@@ -112,7 +112,7 @@ func (h Handler) storingCaller(modelRef string) (model.Caller, error) {
 // saveResponse stores a response if it can. The answer has been paid for, and clients ask for
 // storage by default, so a failure doesn't fail the call.
 func (h Handler) saveResponse(x ResponseExchange, caller model.Caller, r *model.ChatResult) {
-	err := x.Save(h.Context(), caller, r)
+	err := x.Save(h.Context(), caller, h.Writer.Header().Get(runHeader), r)
 	if err == nil {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/replay"
@@ -47,6 +48,7 @@ type Services struct {
 	History    *history.Service
 	Replays    *replay.Service
 	Resumes    *resume.Service
+	Deletions  *deletion.Service
 	Events     *event.Hub
 
 	ToolQueue    *toolqueue.Service

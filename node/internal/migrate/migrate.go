@@ -12,6 +12,7 @@ package migrate
 
 import (
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/toolseal"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
@@ -34,6 +35,8 @@ func Declare(reg *storage.Registry, agents *agent.Commands) {
 		{Version: 22, Apply: toolseal.Request},
 		// From this version on, so are those in the URLs of token endpoints, webhooks and model backends.
 		{Version: 23, Apply: toolseal.Request},
+		// Reading all runs takes too long for a command, so a background task does the work.
+		{Version: 23, Apply: deletion.RequestIndex},
 	} {
 		reg.Declare(migration)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // DeriveActed reports whether a run that was stored without its effects has acted. That depends on the
@@ -32,12 +33,19 @@ func (p *Repetition) Obstacle() *fault.Error { return cmp.Or(p.own, p.later) }
 func (p *Repetition) Link(tx storage.Tx, runID string, isConfirmed bool) {
 	overrules := isConfirmed && p.later != nil
 	for _, earlier := range p.attempts {
+		LinkAttempts(tx, earlier.Keys, runID)
 		if !earlier.Remote.FromPeer() {
 			earlier.RetriedBy = runID
 			earlier.RepeatedLater = earlier.RepeatedLater || overrules
 			earlier.Save(tx)
 		}
 	}
+}
+
+// LinkAttempts lets a deletion find a run and its retry through each other.
+func LinkAttempts(tx storage.Tx, earlier state.Keys, retryID string) {
+	tx.Set(tenancy.RunLinkKey(earlier.TenantID, earlier.RunID, tenancy.LinkAttempt, retryID), nil)
+	tx.Set(tenancy.RunLinkKey(earlier.TenantID, retryID, tenancy.LinkAttempt, earlier.RunID), nil)
 }
 
 func errRepeat(runID, why string) *fault.Error {

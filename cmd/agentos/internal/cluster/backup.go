@@ -120,6 +120,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 			if config.Options.Deletions, err = deletionsFor(a, b, deletions); err != nil {
 				return err
 			}
+			config.Options.RunDeletions = b.DeletedRuns
 			if deletions == "" && len(b.DeletedElsewhere) > 0 {
 				a.Say("warning: tenants deleted by another cluster with the same seal key will be restored: %s; to exclude them, "+
 					"pass that cluster's deletion list (stored next to the backups) with --deletions",
@@ -216,6 +217,7 @@ func badBackup(operation string, err error, from string) error {
 }
 
 // deletionsFor returns the tenants that a restore has to delete again: those of the lists beside the backup, and those in file, if one is given.
+// It adds the file's deletions of runs to b.
 func deletionsFor(a *cli.App, b *backup.Backup, file string) ([]tenancy.Deletion, error) {
 	if file == "" {
 		if b.ListErr != nil {
@@ -225,7 +227,8 @@ func deletionsFor(a *cli.App, b *backup.Backup, file string) ([]tenancy.Deletion
 		}
 		return b.Deleted, nil
 	}
-	all, err := readDeletions(a, file)
+	all, runs, err := readDeletions(a, file)
+	b.DeletedRuns = append(b.DeletedRuns, runs...)
 	for _, d := range b.Deleted {
 		i := slices.IndexFunc(all, func(named tenancy.Deletion) bool { return named.TenantID == d.TenantID })
 		if i < 0 {
@@ -237,20 +240,21 @@ func deletionsFor(a *cli.App, b *backup.Backup, file string) ([]tenancy.Deletion
 	return all, err
 }
 
-// readDeletions reads what "tenants deletions --output json" has printed.
-func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, error) {
+// readDeletions reads what "tenants deletions --output json" has printed, or a list from beside a backup.
+func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, []tenancy.RunDeletion, error) {
 	raw, err := a.ReadRequestFile(file)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var list struct {
-		All []tenancy.Deletion `json:"tenant_deletions"`
+		All  []tenancy.Deletion    `json:"tenant_deletions"`
+		Runs []tenancy.RunDeletion `json:"run_deletions"`
 	}
 	if err := json.Unmarshal(raw, &list); err != nil || list.All == nil {
-		return nil, cli.UsageError("%s must be a list of deleted tenants, as printed by \"agentos tenants deletions --all "+
+		return nil, nil, cli.UsageError("%s must be a list of deleted tenants, as printed by \"agentos tenants deletions --all "+
 			"--output json\"", cli.SourceName(file))
 	}
-	return list.All, nil
+	return list.All, list.Runs, nil
 }
 
 // partnerRows prints what the operator of a restored cluster has to send its partners.

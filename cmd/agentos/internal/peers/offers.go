@@ -303,6 +303,9 @@ func entryRows(t *cli.Table, e *client.CatalogEntry) {
 		}
 	}
 	termsRows(t, e.Terms, e.Announced, e.Journal)
+	if e.DeleteOnRequest {
+		t.Row("deletion", "the seller has promised to delete your users' data on request")
+	}
 	if e.TimeoutMS > 0 {
 		t.Row("time limit", (time.Duration(e.TimeoutMS)*time.Millisecond).String()+" for each run")
 	} else {

@@ -320,6 +320,9 @@ func grantLimits(g *client.Grant) (parts []string) {
 		parts = append(parts, fmt.Sprintf("max-runs=%d", *g.Quotas.MaxConcurrentRuns))
 	}
 	parts = append(parts, budgetTerms(g.Quotas)...)
+	if g.DeleteOnRequest {
+		parts = append(parts, "delete-on-request")
+	}
 	if g.MaxDataClassification != "" {
 		parts = append(parts, "max-class="+g.MaxDataClassification)
 	}

@@ -23,12 +23,13 @@ type grantFlags struct {
 	none, add               bool
 	remove, addScopes       []string
 	journal                 string
+	deleteOnRequest         bool
 	cost                    budgetFlags
 }
 
 // grantSettings returns the flags that each set one part of a grant.
 func grantSettings() []string {
-	return []string{"scopes", "agents", "max-runs", "budget", "lower-cap", "max-run-cost", "max-class", "journal"}
+	return []string{"scopes", "agents", "max-runs", "budget", "lower-cap", "max-run-cost", "max-class", "journal", "delete-on-request"}
 }
 
 // addSettings adds the flags of grantSettings.
@@ -41,6 +42,7 @@ func (f *grantFlags) addSettings(flags *pflag.FlagSet) {
 	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification to accept: public, internal, confidential or restricted")
 	flags.StringVar(&f.journal, "journal", "",
 		"what they see of their runs: withheld (in a new grant) only the results; full also tool calls, models and costs")
+	flags.BoolVar(&f.deleteOnRequest, "delete-on-request", false, "promise to carry out their deletion requests without a decision")
 }
 
 func peeringExportsCommand(a *cli.App) *cobra.Command {
@@ -202,6 +204,7 @@ func (f *grantFlags) apply(cmd *cobra.Command, g *client.Grant) error {
 	if edit.Given(cmd, "journal") {
 		g.Journal = cmp.Or(f.journal, "withheld")
 	}
+	edit.Set(cmd, "delete-on-request", &g.DeleteOnRequest, f.deleteOnRequest)
 
 	if !edit.Given(cmd, "max-runs", "budget", "lower-cap", "max-run-cost") {
 		return nil

@@ -44,6 +44,7 @@ func runsCommand(a *cli.App) *cobra.Command {
 		runsCreateCommand(a), runsListCommand(a), runsWatchCommand(a), runsContextCommand(a), runsForgetCommand(a),
 		runsResumeCommand(a),
 		runsRetryCommand(a),
+		runsDeleteCommand(a),
 		runs.Get(a, &cobra.Command{
 			Use: "get RUN", Short: "Show one run", Example: "  agentos runs get run_01J... --output json",
 		}, (*client.Client).GetRun),
