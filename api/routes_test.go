@@ -116,6 +116,8 @@ var samples = map[string]sample{
 	"GET /v1/runs/{run_id}":                             {status: 200, viewer: closed, foreign: "run_id"},
 	"GET /v1/runs/{run_id}/context":                     {status: 200, viewer: closed, foreign: "run_id"},
 	"DELETE /v1/conversations/{conversation_id}":        {status: 409, viewer: closed, foreign: "conversation_id"}, // its run has not ended
+	"POST /v1/run-deletions":                            {status: 200, viewer: closed, body: `{"deletion":{"user_id":"ann"}}`},
+	"GET /v1/run-deletions":                             {status: 200, viewer: closed},
 	"GET /v1/agents/{agent_id}":                         {status: 200, viewer: closed, foreign: "agent_id"},
 	"GET /v1/tools/{tool_id}":                           {status: 200, viewer: closed, foreign: "tool_id"},
 	"GET /v1/memory/{ns}/{key}":                         {status: 200, viewer: closed, foreign: "key"},

@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/agent/schedule"
@@ -47,6 +48,7 @@ import (
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/peer/propagation"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
@@ -209,6 +211,10 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		StackID: "stk_a", Runs: w.runs.Service, History: w.runs.History, Leases: sessions, Agents: w.catalog, Tenants: w.tenants, Gateway: gateway, Tools: tools, Deltas: hub.Delta,
 	})
 	ledgers := ledger.New(ledger.Options{Store: w.store, Commands: ledger.Define(reg, ledger.StoredRuns{}), ClusterID: record.ID, Peerings: w.others})
+	deletions := deletion.New(deletion.Options{
+		Store: w.store, Commands: runCommands.Deletion, Outbound: w.runs.Outbound, Archive: noArchive{}, Logger: zap.NewNop(),
+		Peers: propagation.Peers{Ledger: ledgers},
+	})
 	o := api.Options{
 		Executor: forward.NewExecutor(forward.ExecutorOptions{
 			Store: w.store, Commands: forwardCommands, ClusterID: record.ID,
@@ -223,6 +229,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Runs: w.runs.Service, RunQueries: w.runs.Query, History: w.runs.History, ToolQueue: w.runs.ToolQueue, Chats: w.runs.Chat,
 		Replays:    w.runs.Replay,
 		Resumes:    w.runs.Resume,
+		Deletions:  deletions,
 		MCP:        mcp.Protocol{},
 		ToolLogins: toolLogins,
 		Ledger:     ledgers,
@@ -252,6 +259,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		w.server.Drain(ctx)
 		runtime.Close()
 		sessions.Close()
+		deletions.Close()
 		w.runs.Close()
 		prices.Close()
 		w.webhooks.Close()
@@ -386,3 +394,8 @@ func (w *world) delivery() (eventID string) {
 		}
 	}
 }
+
+// noArchive is a deletion.Archive that doesn't exist.
+type noArchive struct{ deletion.Archive }
+
+func (noArchive) Exists(storage.Reader) (bool, error) { return false, nil }

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/postgres"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/metric"
@@ -251,6 +252,9 @@ func (s *Simulated) Files() (*file.Service, *trust.Keyring) {
 
 // Ledger returns the service that has the lines of all tenants, including deleted ones.
 func (s *Simulated) Ledger() *ledger.Service { return s.n.w.ledger }
+
+// Deletions returns the node's service that deletes runs on request.
+func (s *Simulated) Deletions() *deletion.Service { return s.n.w.deletions }
 
 // Tasks returns the health of the node's leader tasks.
 func (s *Simulated) Tasks() []leader.Health { return s.n.w.store.Tasks() }

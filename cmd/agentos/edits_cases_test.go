@@ -69,7 +69,7 @@ func editFiles() map[string]string {
 		"agent.yaml": `{only_tool: tool.edited, name: Own, run_retention_ms: 315360000000, run_defaults: {max_wait_ms: 60000, timeout_ms: 90000}}`,
 		"sold.yaml":  `{name: Sold, model_ref: "tier:fast", tool_ids: [tool.kv.get], memory_owner: tenant}`,
 		"grants.yaml": `{exports: [{tenant_id: tnt_a, local_tenant_id: tnt_demo, scopes: ["runs:create", "runs:read"], agents: [agt_x],
-			journal: full, max_data_classification: internal,
+			journal: full, max_data_classification: internal, delete_on_request: true,
 			quotas: {max_concurrent_runs: 9, max_run_cost_usd: 1, budget: {max_cost_usd: 9, window: day, lower_cap: false}}},
 			{tenant_id: tnt_demo, local_tenant_id: tnt_demo, agents: [agt_y]}]}`,
 	}
@@ -340,6 +340,7 @@ func tradeEdits() []editCase {
 		{"--max-run-cost 2", "max_run_cost_usd=2", "-max_run_cost_usd"},
 		{"--max-class public", "max_data_classification=public", "max_data_classification"},
 		{"--journal withheld", "journal=withheld", "journal=withheld"},
+		{"--delete-on-request=false", "-delete_on_request", ""},
 	}
 	storeGrants := []string{"peerings exports globex --file $DIR/grants.yaml"}
 	const (

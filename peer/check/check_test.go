@@ -120,8 +120,8 @@ func TestCheck_silentPeer(t *testing.T) {
 		}
 		const want = "peering=ok mutual_tls=ok expiry=failed cluster=ok clock=skipped down:member=failed " +
 			"way_back=failed version=ok features=ok routes=ok grants=ok terms=ok ledger=skipped " +
-			"forward=failed repeat=skipped resume=skipped cancel=skipped limit=skipped unknown_run=skipped"
-		if got := statuses(r); got != want || r.Passed != 8 || r.Failed != 4 || r.Skipped != 7 {
+			"forward=failed repeat=skipped resume=skipped cancel=skipped limit=skipped unknown_run=skipped deletion=skipped"
+		if got := statuses(r); got != want || r.Passed != 8 || r.Failed != 4 || r.Skipped != 8 {
 			t.Errorf("%d passed, %d failed, %d skipped: %s", r.Passed, r.Failed, r.Skipped, got)
 		}
 	})

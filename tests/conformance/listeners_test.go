@@ -214,6 +214,11 @@ func TestAnswers_FederationListener(t *testing.T) {
 	at.want(t, 400, notify, request{body: object{"runs": []any{}}}, "")
 	at.want(t, 415, notify, request{body: "{}", headers: []string{"Content-Type", "text/plain"}}, "")
 	stranger.want(t, 401, notify, request{body: object{"runs": []any{news}}}, "")
+	const deleteRuns = "POST /v1/federation/runs:delete"
+	deletion := object{"tenant_id": "tnt_demo", "caller_tenant_id": "tnt_demo", "user_id": "nobody", "created_until": "2020-01-01T00:00:00Z"}
+	at.want(t, 200, deleteRuns, request{body: deletion}, "")
+	at.want(t, 400, deleteRuns, request{body: object{"tenant_id": "tnt_demo", "caller_tenant_id": "tnt_demo"}}, "")
+	stranger.want(t, 401, deleteRuns, request{body: deletion}, "")
 	at.syncsLedger(t, stranger, w, from, to)
 	at.sendsFile(t, from, func(scope string) string { return at.token(t, from, to, scope) })
 	at.fetchesResult(t, from, func(scope string) string { return at.token(t, from, to, scope) })

@@ -125,6 +125,11 @@ func runSamples() map[string]sample {
 			body := object{"agent": object{"instructions": "Be brief."}, "run_request": harness.Body("hello", nil)}
 			return request{params: map[string]string{"agent_id": w.Agent}, body: body}
 		},
+		"POST /v1/run-deletions": func(w *world) request {
+			userID := fresh("usr")
+			w.Journal(w.t, w.Create(w.t, "x", object{"context": object{"user_id": userID}}))
+			return request{body: object{"deletion": object{"user_id": userID, "confirm": true}}}
+		},
 		"DELETE /v1/conversations/{conversation_id}": func(w *world) request {
 			id := fresh("cnv")
 			w.Journal(w.t, w.Create(w.t, "x", object{"conversation": object{"id": id}}))

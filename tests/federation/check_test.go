@@ -136,8 +136,8 @@ func TestPeersCheck(t *testing.T) {
 			return steps.names("skipped") == nil
 		})
 		want := []string{
-			"cancel", "clock", "cluster", "expiry", "features", "forward", "grants", "ledger", "limit", "mutual_tls", "peering", "repeat", "resume",
-			"routes", protocol, "terms", "unknown_run", "version", "way_back",
+			"cancel", "clock", "cluster", "deletion", "expiry", "features", "forward", "grants", "ledger", "limit", "mutual_tls", "peering", "repeat",
+			"resume", "routes", protocol, "terms", "unknown_run", "version", "way_back",
 		}
 		if slices.Sort(want); !slices.Equal(steps.names("ok"), want) {
 			t.Errorf("%s passes %v", peer, steps.names("ok"))
@@ -309,7 +309,7 @@ func checksReleased(t *testing.T, c *couple) {
 		return readCheck(t, tryOperate(t, c.acme.Nodes[0], c.acme.AdminKey(t), args...))
 	}
 	steps := check()
-	want := []string{"cancel", "forward", "ledger", "limit", "repeat", "resume", "terms", "unknown_run", "way_back"}
+	want := []string{"cancel", "deletion", "forward", "ledger", "limit", "repeat", "resume", "terms", "unknown_run", "way_back"}
 	if steps.names("failed") != nil || !slices.Equal(steps.names("skipped"), want) {
 		t.Errorf("without an agent: %+v", steps)
 	}

@@ -29,7 +29,7 @@ func (o *org) prints(want []string, key string, args ...string) {
 
 const agreedFeatures = "agreed features accepted_schema, approve_all, buyer_faults, chat_input, check, edited_approvals, events_ingest, " +
 	"events_stream, final_ack, forward_stream, input_files, input_messages, introductions, offers, " +
-	"origin_run_ids, output_schema, reattach, receipts, refined_fees, run_limits, run_resume, run_waiting, runs_forward, " +
+	"origin_run_ids, output_schema, reattach, receipts, refined_fees, run_deletion, run_limits, run_resume, run_waiting, runs_forward, " +
 	"settlement, subcontracting, tenant_isolation, time_limits, tunnel, unknown_events\n"
 
 // TestPairing_DocumentToTheEnd pairs two organisations, and writes a grant and a route by hand, with two

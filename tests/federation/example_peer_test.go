@@ -72,7 +72,7 @@ func TestExamplePeer(t *testing.T) {
 			acme, tn := loneOrganization(t)
 			enter := startExamplePeer(t, tn, key)
 			commandAs(t, acme, tn.Key, true, "offers", "use", "initech/agt_shout", "--require-receipts")
-			runID := tn.Ask(t, "agt_shout", `Grüße, "a" < b`)
+			runID := tn.Ask(t, "agt_shout", `Grüße, "a" < b`, `"context":{"user_id":"ann"}`)
 			mentions(t, await(t, tn.Client, runID, status("completed")).Str("run.output.text"), `GRÜSSE, "A" < B`)
 			mentions(t, commandAs(t, acme, tn.Key, true, "runs", "watch", runID), "initech.inhaled")
 			says(t, acme, "receipts list --tenant "+tn.ID, runID, "agreed")
@@ -81,6 +81,9 @@ func TestExamplePeer(t *testing.T) {
 				"--to", "initech/tnt_initech", "--per-run", "0.02", "--per-million-in", "3", "--per-million-out", "15")
 			mentions(t, enter(`buy agt_tier_fast Grüße, "a" < b`, "bought"), "agreed 0.02", "Grüße")
 			mentions(t, commandAs(t, acme, acme.AdminKey(t), true, "peers", "check", "initech"), " 0 failed, 0 skipped")
+
+			deleteUser(t, tn.Client, "ann")
+			awaitDeletion(t, tn.Client, "ann", "deleted", "deleted")
 
 			mentions(t, enter("close", "closed"), "sales agreed, purchases agreed")
 			a := tn.Root.Want(t, 200, "GET", "/v1/federation/peerings/initech/statements", nil)

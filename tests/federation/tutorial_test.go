@@ -66,7 +66,9 @@ func followSteps(t *testing.T, steps []tutorialStep) {
 			return out.Code == 0 && harness.Shows(out.Stdout, step.shown)
 		}
 		ok := run()
-		repeatable := strings.HasPrefix(step.command, "agentos receipts list") || strings.HasPrefix(step.command, "agentos routes get")
+		showsDeletion := strings.HasPrefix(step.command, "agentos runs delete") && !strings.Contains(step.command, "--yes-really")
+		repeatable := showsDeletion || strings.HasPrefix(step.command, "agentos receipts list") ||
+			strings.HasPrefix(step.command, "agentos routes get")
 		if !ok && repeatable { // what they show takes a moment
 			ok = harness.Poll(bound, 200*time.Millisecond, run)
 		}

@@ -80,7 +80,9 @@ func hostile() *answers {
 		"GET /v1/peer/info":              `{"peer":{"endpoints":{"stack_a_base_url":"EVIL"}}}`,
 		"GET /v1/route-stats": `{"route_stats":[{"route_id":"EVIL","agent_id":"EVIL",` +
 			`"targets":[{"name":"EVIL","organization":"EVIL","states":["EVIL","failing"]}]}]}`,
-		"GET /v1/run-trends":       `{"trends":{"total":{"failed":1},"agents":[{"id":"EVIL"}],"buyers":[{"id":"EVIL"}]}}`,
+		"GET /v1/run-trends": `{"trends":{"total":{"failed":1},"agents":[{"id":"EVIL"}],"buyers":[{"id":"EVIL"}]}}`,
+		"GET /v1/run-deletions": page("deletions", `{"deletion_id":"EVIL","status":"waiting","user_id":"EVIL","buyer":"EVIL",
+			"peers":[{"organization":"EVIL","status":"EVIL"}]}`),
 		"GET /v1/cluster-activity": `{"activity":{"nodes":[{"stack_id":"EVIL"}]}}`,
 		"GET /v1/budgets":          page("budgets", `{"budget_id":"EVIL","per":"EVIL","id":"EVIL","window":"EVIL"}`),
 		"GET /v1/usage/budgets":    page("counters", `{"per":"EVIL","id":"EVIL","window":"EVIL","reserved":1}`),

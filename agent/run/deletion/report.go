@@ -48,7 +48,8 @@ type Peer struct {
 // Notes returns what no deletion removes.
 func Notes() []string {
 	return []string{
-		"The audit log, usage, receipts and budget counters remain, with their principals and conversation ids. So does shared memory.",
+		"The audit log, usage, receipts and budget counters remain, with the ids of principals, users and conversations. So does " +
+			"shared memory.",
 		"No node can reach what tools, model providers, outside agents, traces and earlier backups have.",
 		"Runs that expired before store version 23 was finalised can't be traced to peers.",
 	}

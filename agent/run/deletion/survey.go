@@ -336,7 +336,7 @@ func (s *survey) asks() (all []Ask) {
 		for _, to := range t.Addressees {
 			next := Ask{PeeringID: to.PeeringID, Organization: to.Organization, TenantID: to.TenantID}
 			next.Status = Waiting
-			next.Until = q.Until
+			next.Until = q.Until.Add(-time.Millisecond) // a later run may have the same millisecond
 			if to.KnowsUser && q.coversUser(t) {
 				next.UserID = cmp.Or(to.Alias, plainName)
 			}

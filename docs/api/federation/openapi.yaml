@@ -919,6 +919,51 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/runs:delete:
+    post:
+      operationId: federationRunsDelete
+      summary: Ask an executor to delete a user's data, or some runs
+      description: >-
+        It needs a peering, but no grant, and reaches only what the caller's tenant has sent. The caller repeats it with the
+        same body until the status is not `waiting`.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PeerDeletionRequest"}
+            examples:
+              one: {externalValue: examples/federation-runs-delete.request.json}
+      responses:
+        "200":
+          description: The outcome at the executor and its suppliers.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeerDeletionAnswer"}
+              examples:
+                one: {externalValue: examples/federation-runs-delete.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/ledger:sync:
     post:
       operationId: federationLedgerSync
@@ -3722,6 +3767,27 @@ components:
               tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
               run_id: {$ref: "../common.yaml#/components/schemas/Name"}
               sequence: {type: integer, format: int64, minimum: 0, description: Of the last event at the executor.}
+    PeerDeletionRequest:
+      type: object
+      required: [tenant_id, caller_tenant_id, created_until]
+      properties:
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        caller_tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        user_id: {type: string, maxLength: 256, description: "The `context.user_id` that the executor was sent, of at most 256 bytes."}
+        run_ids: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "../common.yaml#/components/schemas/Name"}}
+        created_until: {$ref: "../common.yaml#/components/schemas/Time"}
+    PeerDeletionAnswer:
+      type: object
+      required: [deletion, correlation_id]
+      properties:
+        deletion:
+          type: object
+          required: [status]
+          properties:
+            status: {type: string, enum: [waiting, deleted, refused, unable]}
+            reason: {type: string}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     CheckRequest:
       type: object
       properties:
@@ -3950,6 +4016,7 @@ components:
           items: {type: string}
           description: The agents that may be run; absent sets no bound.
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        delete_on_request: {type: boolean, description: "Promises to carry out the buyer's deletion requests without an administrator's decision."}
         journal: {type: string, description: "`full` or `withheld`: what the caller sees of its runs. Absent means `full`."}
     GrantQuotas:
       type: object
@@ -4029,6 +4096,7 @@ components:
             The agents that may be run: `["*"]` allows all, and an empty list none. A new grant with `runs:create` must name them.
           items: {type: string, pattern: '^([A-Za-z0-9._-]{1,128}|\*)$'}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        delete_on_request: {type: boolean, description: "Promises to carry out the buyer's deletion requests without an administrator's decision."}
         journal:
           type: string
           enum: [full, withheld]
@@ -4497,6 +4565,7 @@ components:
         scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers, unless the buyer is paused. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
         quotas: {$ref: "#/components/schemas/GrantQuotas"}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        delete_on_request: {type: boolean, description: "Promises to carry out the buyer's deletion requests without an administrator's decision."}
         journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
         offers: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "#/components/schemas/OfferDefinition"}, description: "Omitted or empty, there are none."}
         managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set that the grant belongs to. A put that omits it keeps the stored name, and `none` removes the grant from its set."}
@@ -4514,6 +4583,7 @@ components:
             scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers, unless the buyer is paused. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
             quotas: {$ref: "#/components/schemas/GrantQuotas"}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+            delete_on_request: {type: boolean, description: "Promises to carry out the buyer's deletion requests without an administrator's decision."}
             journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
             offers: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "#/components/schemas/OfferDefinition"}, description: "Omitted or empty, there are none."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set that the grant belongs to. A put that omits it keeps the stored name, and `none` removes the grant from its set."}
@@ -4564,6 +4634,7 @@ components:
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         announced: {$ref: "#/components/schemas/AnnouncedTerms"}
         journal: {type: string, enum: [withheld, full]}
+        delete_on_request: {type: boolean, description: The seller has promised to carry out deletion requests.}
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
         unavailable: {type: boolean, description: "Whether the agent's runs are known to fail. Absent if the seller doesn't say."}
@@ -4587,6 +4658,7 @@ components:
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         announced: {$ref: "#/components/schemas/AnnouncedTerms"}
         journal: {type: string, enum: [withheld, full]}
+        delete_on_request: {type: boolean, description: The seller has promised to carry out deletion requests.}
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
         stale: {type: boolean, description: "The seller did not answer: the entry is as it was at `seen_at`, and has no details."}

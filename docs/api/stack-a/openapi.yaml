@@ -146,7 +146,9 @@ paths:
           schema: {$ref: "../common.yaml#/components/schemas/Name"}
         - name: user_id
           in: query
-          description: Only runs whose `context.user_id` is this.
+          description: >-
+            Only runs whose `context.user_id` is this. A buyer's users need `forwarded_from` or `partner` too, or the form
+            `USER@TRUST_DOMAIN/TENANT`.
           schema: {type: string, maxLength: 256}
         - name: label
           in: query
@@ -652,6 +654,92 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/run-deletions:
+    post:
+      operationId: runDeletionsCreate
+      tags: [runs]
+      summary: Delete a run or a user's data, also at the peers that were sent it
+      description: >-
+        Without `confirm`, nothing changes: the response shows what would be deleted, or how far an earlier request has come.
+        With `buyer`, it decides about that buyer's waiting requests. It requires store version 23.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/DeletionRequest"}
+            examples:
+              one: {externalValue: examples/run-deletions-create.request.json}
+      responses:
+        "200":
+          description: The requests that the order is about.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DeletionResult"}
+              examples:
+                one: {externalValue: examples/run-deletions-create.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    get:
+      operationId: runDeletionsList
+      tags: [runs]
+      summary: List the deletion requests that have not ended
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of requests, without `remaining`.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunDeletionList"}
+              examples:
+                one: {externalValue: examples/run-deletions-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -8597,6 +8685,74 @@ components:
       properties:
         agent: {$ref: "#/components/schemas/Candidate"}
         run_request: {type: object, description: The body of a create request., additionalProperties: true}
+    DeletionRequest:
+      type: object
+      required: [deletion]
+      properties:
+        deletion: {$ref: "#/components/schemas/DeletionOrder"}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    DeletionOrder:
+      type: object
+      description: One of `run_id`, `user_id` and `buyer` is required. `run_id` and `user_id` exclude each other.
+      properties:
+        run_id: {type: string}
+        user_id: {type: string, maxLength: 256, description: At most 256 bytes.}
+        buyer: {type: string, description: "Whose data it is: `ORGANISATION`, `ORGANISATION/TENANT`, or a tenant of this cluster."}
+        refusal: {type: string, maxLength: 500, description: "Refuses the buyer's waiting requests, for this reason of at most 500 bytes."}
+        confirm: {type: boolean, default: false}
+    DeletionResult:
+      type: object
+      required: [deletions, notes, tenant_id, correlation_id]
+      properties:
+        deletions: {type: array, items: {$ref: "#/components/schemas/RunDeletion"}}
+        notes: {type: array, items: {type: string}, description: What no deletion removes.}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    RunDeletionList:
+      type: object
+      required: [deletions, next_cursor, tenant_id, correlation_id]
+      properties:
+        deletions: {type: array, items: {$ref: "#/components/schemas/RunDeletion"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    RunDeletion:
+      type: object
+      required: [status, peers]
+      properties:
+        deletion_id: {type: string, description: Absent while the status is `planned`.}
+        status: {type: string, enum: [planned, waiting, deleting, deleted, refused], description: That of this tenant's own copy.}
+        reason: {type: string}
+        user_id: {type: string, description: Known only until the own copy is deleted.}
+        run_ids: {type: array, items: {type: string}}
+        buyer: {type: string}
+        requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        remaining: {$ref: "#/components/schemas/DeletionRemaining"}
+        peers: {type: array, items: {$ref: "#/components/schemas/DeletionPeer"}}
+    DeletionRemaining:
+      type: object
+      description: What a request has yet to delete in this tenant.
+      required: [runs, run_ids, conversations, files, memory_values, responses, later_runs, namesake_runs]
+      properties:
+        runs: {type: integer}
+        run_ids: {type: array, items: {type: string}, description: Those of the first 100 runs.}
+        conversations: {type: integer}
+        files: {type: integer}
+        memory_values: {type: integer}
+        responses: {type: integer}
+        later_runs: {type: integer, description: "The user's runs that stay, because they are newer than the request."}
+        namesake_runs: {type: integer, description: "The runs that stay, because their user has the same id but another buyer."}
+    DeletionPeer:
+      type: object
+      required: [organization, status]
+      properties:
+        organization: {type: string}
+        seller_tenant_id: {type: string, description: For a seller in this cluster.}
+        status: {type: string, enum: [planned, waiting, deleted, refused, unable]}
+        reason: {type: string}
     RunResume:
       type: object
       description: "`run_options` replace those of the source, except `max_hops`. Limits count only new work."

@@ -10,7 +10,7 @@ import { createSeller } from './seller.mjs';
 import { call, serve } from './transport.mjs';
 
 const FEATURES = ['tenant_isolation', 'runs_forward', 'events_stream', 'origin_run_ids', 'offers', 'receipts',
-  'settlement', 'unknown_events', 'check', 'run_limits']; // §6 Features
+  'settlement', 'unknown_events', 'check', 'run_limits', 'run_deletion']; // §6 Features
 
 const options = Object.fromEntries(['invitation', 'listen', 'tenant', 'key'].map((name) => [name, { type: 'string' }]));
 const { invitation: file, listen, tenant, key = 'p256' } = parseArgs({ options }).values;

@@ -14,9 +14,10 @@ export const offerDigest = (details) => hashHex(signedText(details)).slice(0, 32
 export function createSeller(us, them, buyerTenant) {
   const { tenant_id, stack_id } = us;
   const scopes = ['runs:create', 'runs:read', 'runs:cancel', 'tools:invoke'];
-  const grant = { tenant_id: buyerTenant, local_tenant_id: tenant_id, scopes, agents: [AGENT] };
+  const grant = { tenant_id: buyerTenant, local_tenant_id: tenant_id, scopes, agents: [AGENT], delete_on_request: true };
   const offer = {
-    tenant_id: buyerTenant, agent_id: AGENT, terms: TERMS, journal: 'full', digest: offerDigest(DETAILS) };
+    tenant_id: buyerTenant, agent_id: AGENT, terms: TERMS, journal: 'full', digest: offerDigest(DETAILS),
+    delete_on_request: true };
   const ledger = new Ledger(them.peering_id, them, us);
   const runs = new Map();
   const canceled = new Set();
@@ -36,7 +37,7 @@ export function createSeller(us, them, buyerTenant) {
 
   // §6 Forward. A repeat gets the same run, and starts nothing.
   function forward({ body, claims }) {
-    const { origin, run_request: { agent_id, input, run_options } } = body.forward;
+    const { origin, run_request: { agent_id, input, run_options, context } } = body.forward;
     const { run_id } = origin;
     const events = origin.journal.map((envelope) => envelope.event);
     needFields('the forward', { 'origin.tenant_id': origin.tenant_id === buyerTenant,
@@ -49,7 +50,8 @@ export function createSeller(us, them, buyerTenant) {
         event.run_id === run_id && event.type === (i ? 'agentos.run.forwarded' : 'agentos.run.created')),
       'run_request.input': (input.type ?? 'text') === 'text' && typeof input.text === 'string',
     });
-    if (!runs.has(run_id)) start({ origin, tenant_id, agent_id, input, run_options, events, readers: [] }, claims);
+    const run = { origin, tenant_id, agent_id, input, run_options, user_id: context?.user_id, events, readers: [] };
+    if (!runs.has(run_id)) start(run, claims);
     const { events_url, status } = show({ runId: run_id }).run;
     return { tenant_id, forwarded: { tenant_id, run_id, events_url, status,
       remote_stack_id: stack_id, remote_run_id: run_id, remote_events_url: events_url } };
@@ -127,6 +129,23 @@ export function createSeller(us, them, buyerTenant) {
     send();
   }
 
+  // §6 Deletion requests. This seller promises to delete. A ledger's lines have no content, and stay.
+  function deleteRuns({ body }) {
+    const until = Date.parse(body.created_until);
+    needFields('the request', { created_until: until > 0 });
+
+    const ours = body.tenant_id === tenant_id && body.caller_tenant_id === buyerTenant;
+    for (const [runId, run] of ours ? runs : []) {
+      const ofUser = body.user_id && run.user_id === body.user_id && Date.parse(run.events[0].time) <= until;
+      if (!ofUser && !body.run_ids?.includes(runId)) continue;
+
+      finish(run, { status: 'canceled', by: `deletion@${them.trust_domain}` });
+      runs.delete(runId);
+      canceled.add(runId); // A late repeat of the forward must start nothing.
+    }
+    return { deletion: { status: 'deleted' } };
+  }
+
   // §6 Syncing a ledger
   function sync({ ledger: name, after = 0, head_hash, countersignatures, signers, statement, stopped }) {
     need(ledger.hasName(name), 'There is no such ledger.', 'not_found');
@@ -168,6 +187,7 @@ export function createSeller(us, them, buyerTenant) {
     'GET /v1/federation/runs/{run_id}': withScope('runs:read', show),
     'GET /v1/federation/runs/{run_id}/events': withScope('runs:read', stream),
     'POST /v1/federation/runs/{run_id}:cancel': withScope('runs:cancel', cancel),
+    'POST /v1/federation/runs:delete': deleteRuns,
   };
   return { grant, offer, routes, sync, close };
 }

@@ -252,6 +252,11 @@ func ageingEvents() []ageingEvent {
 			_, err := a.admin.CancelRun(a.ctx(), runID)
 			a.must(err)
 		}},
+		{
+			name:    "a user is deleted",
+			prepare: func(a *aged) { a.runAs(a.admin, plainAgent, "ann", "/say done") },
+			do:      func(a *aged) { a.order(a.admin, client.DeletionOrder{UserID: "ann", Confirm: true}) },
+		},
 		{name: "a timer ends", do: func(a *aged) { a.run(a.admin, plainAgent, `/call tool.wait {"seconds":5}`) }},
 		{
 			name:    "runs expire that have many others between them",

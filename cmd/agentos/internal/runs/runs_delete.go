@@ -24,8 +24,9 @@ With only --buyer, it is about that buyer's waiting requests.`,
 		Example: "  agentos runs delete --user claimant-7\n  agentos runs delete run_01J... --yes-really\n" +
 			"  agentos runs delete --buyer acme --yes-really",
 		Args: func(cmd *cobra.Command, args []string) error {
-			namesOne := len(args) == 1 && o.UserID == "" || len(args) == 0 && o.UserID+o.Buyer != ""
-			if !namesOne {
+			namesRun := len(args) == 1 && o.UserID == ""
+			namesOwner := len(args) == 0 && o.UserID+o.Buyer != ""
+			if !namesRun && !namesOwner {
 				return cli.UsageError("%s requires one run id, --user or --buyer", cmd.CommandPath())
 			}
 			return nil
