@@ -185,7 +185,7 @@ func TestRunDeletion_Everywhere(t *testing.T) {
 		awaitCount(t, "objects at "+k.name, func() int {
 			k.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/file-bucket:prune", `{"older_than_seconds":0}`)
 			return len(k.bucket.Objects())
-		}, []int{3, 2, 1}[i])
+		}, []int{3, 0, 0}[i]) // an executor deletes its files when their run ends
 
 		for j, n := range k.Nodes {
 			awaitMarkers(t, "a backup of "+n.Name, func() []byte { return n.DecryptedBackup(t, k.Admin(t, j)) }, kept, gone)

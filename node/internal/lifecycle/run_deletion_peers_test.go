@@ -167,7 +167,7 @@ func (c *claims) sell() {
 	c.must(err)
 }
 
-// A run that the seller cancels for a buyer's request costs what the buyer's own cancellation costs.
+// A run that is canceled for a buyer's request costs what the buyer's own cancellation costs.
 func TestRunDeletion_CancelsAsBuyer(t *testing.T) {
 	inClaims(t, 1, true, func(c *claims) {
 		c.sell()
@@ -180,18 +180,22 @@ func TestRunDeletion_CancelsAsBuyer(t *testing.T) {
 		c.must(err)
 
 		deleted := c.runAs(c.admin, agentOf(1), claimant, askForever)
-		arrival := c.arrival(busyTenantID, claimant)
-		_, err = c.broker.running()[0].node.Deletions().Receive(c.ctx(), arrival)
+		c.carryOut(c.admin, ofClaimant, deletedEverywhere)
+
+		// A buyer's node cancels its runs before it asks, but another implementation need not.
+		stillOpen := c.runAs(c.admin, agentOf(1), "claimant-9", askForever)
+		_, err = c.broker.running()[0].node.Deletions().Receive(c.ctx(), c.arrival(busyTenantID, "claimant-9"))
 		c.must(err)
 		c.wait(5 * time.Minute)
 
-		want, _ := c.buyer.line(busyTenantID, canceled, ledger.Origin)
-		got, _ := c.buyer.line(busyTenantID, deleted, ledger.Origin)
-		if got.State != receipt.Agreed || got.Line.Status != "canceled" || got.Line.Amount != want.Line.Amount || got.Line.Amount == 0 {
-			t.Errorf("got the %s line %+v, want an agreed one like %+v", got.State, got.Line, want.Line)
+		for _, runID := range []string{canceled, deleted, stillOpen} {
+			sold, _ := c.broker.line(busyTenantID, runID, ledger.Executor)
+			if sold.Line.Status != "canceled" || sold.Line.Fee != receipt.FeeDue {
+				t.Errorf("got the line %+v, want a canceled run whose fee is due", sold.Line)
+			}
 		}
-		if c.has(c.broker.admin, deleted) {
-			t.Error("the seller still has the run")
+		if bought, _ := c.buyer.line(busyTenantID, deleted, ledger.Origin); bought.State != receipt.Agreed {
+			t.Errorf("got a line that is %s, want an agreed one", bought.State)
 		}
 	})
 }
