@@ -23,6 +23,7 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/deletion"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/replay"
@@ -142,7 +143,7 @@ func refuseAll(store storage.Store, err error) api.Options {
 	return api.Options{
 		Store: store, Tenants: refusing{err: err}, Runs: new(service.Service), Events: new(event.Hub), Catalog: new(agent.Catalog),
 		RunQueries: new(query.Service), History: new(history.Service), ToolQueue: new(toolqueue.Service), Chats: new(chat.Service),
-		Replays: new(replay.Service), Resumes: new(resume.Service), Feed: new(feed.Service),
+		Replays: new(replay.Service), Resumes: new(resume.Service), Feed: new(feed.Service), Deletions: new(deletion.Service),
 		Issuers: new(oidc.Issuers), ToolLogins: new(toolauth.Service), Budgets: new(budget.Service),
 		Webhooks: new(webhook.Service), Schedules: new(schedule.Service), Backups: new(backup.Targets),
 		Files: new(file.Service), FileBucket: new(bucket.Service), Introductions: new(introduction.Service),

@@ -308,24 +308,23 @@ func TestRunDeletion_Released(t *testing.T) {
 		}
 	}
 
+	if out := tryOperate(t, c.acme.Nodes[0], c.here.Key, "status"); strings.Contains(out.Stdout+out.Stderr, "deletions") {
+		t.Errorf("the status of Preview 10: got %+v, want nothing about deletions", out)
+	}
+
 	upgrade(c.acme, c.here)
 	deleteUser(t, c.here.Client, "first")
 	awaitDeletion(t, c.here.Client, "first", "deleted", "unable")
 	wantGone(c.acme, c.here, "first")
 
 	upgrade(c.globex, c.there)
-	says(t, c.acme, "peers get globex", "run_deletion, run_limits")
+	says(t, c.acme, "peers get globex --all", "run_deletion, run_limits")
 	deleteUser(t, c.here.Client, "second")
 	awaitCount(t, "requests at the seller", func() int {
 		return strings.Count(string(c.there.Want(t, 200, "GET", "/v1/run-deletions", nil).Body), "deletion_id")
 	}, 1)
 
-	env := []string{"AGENTOS_API_URL=" + c.globex.Nodes[0].URL(), "AGENTOS_KEY_FILE=key"}
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "key"), []byte(c.there.Key), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	out := harness.Command(t, bound, dir, env, suite.Binary(t), "status")
+	out := tryOperate(t, c.globex.Nodes[0], c.there.Key, "status")
 	mentions(t, out.Stdout+out.Stderr, "wait for your decision")
 	mentions(t, commandAs(t, c.globex, c.there.Key, true, "runs", "list", "--user", "second", "--buyer", "acme"), "run_")
 

@@ -55,6 +55,7 @@ func TestRead_MaxNodes(t *testing.T) {
 		"/v1/federation/peers 2":    `{"peers":[` + fmt.Sprintf(node, "stk_2", true) + `],"next_cursor":null}`,
 		"/v1/federation/peerings":   `{"peerings":[{"peering_id":"prg_1"}],"next_cursor":"2"}`,
 		"/v1/federation/peerings 2": `{"peerings":[{"peering_id":"prg_2","detached":"Detached."}],"next_cursor":null}`,
+		"/v1/run-deletions":         `{"deletions":[],"next_cursor":null}`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := strings.TrimSpace(r.URL.Path + " " + r.URL.Query().Get("cursor"))

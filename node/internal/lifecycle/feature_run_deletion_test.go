@@ -36,7 +36,7 @@ const (
 )
 
 type insurer struct {
-	admin *client.Client
+	admin, assessor *client.Client
 	// ordered is when the deletion was first tried, and accepted says that it was certainly stored.
 	ordered        time.Time
 	accepted, done bool
@@ -46,7 +46,7 @@ type insurer struct {
 func openInsurer(w *world) {
 	s, o := stateOf[insurer](w), w.orgs[0]
 	s.admin = o.addTenant(insurerID)
-	assessor := o.addTenant(assessorID)
+	s.assessor = o.addTenant(assessorID)
 
 	var builtinOnly client.TenantUpdate
 	builtinOnly.Entitlements.ModelBackendsAllowed = client.Some([]string{"builtin"})
@@ -56,11 +56,11 @@ func openInsurer(w *world) {
 	}
 
 	agent := client.Agent{Name: "Claims", ModelRef: "builtin/echo-1", MemoryOwner: "user", ToolIDs: []string{"tool.kv.put", "tool.ask"}}
-	_, err := assessor.PutAgent(w.ctx(), "agt_assessor", agent)
+	_, err := s.assessor.PutAgent(w.ctx(), "agt_assessor", agent)
 	w.must(err)
-	_, err = o.operator.PutGrant(w.ctx(), id.LocalPeerings+"/"+insurerID, client.GrantDefinition{
-		TenantID: assessorID, DeleteOnRequest: true, Offers: []client.OfferDefinition{{AgentID: "agt_assessor", Terms: &client.Terms{}}},
-	}, false)
+	_, err = o.operator.AddOffer(w.ctx(), client.NewOffer{
+		TenantID: assessorID, AgentID: "agt_assessor", Organization: id.LocalPeerings, PartnerTenantID: insurerID,
+	})
 	w.must(err)
 	_, err = s.admin.UseOffer(w.ctx(), o.name, "agt_assessor", client.OfferUse{AsTool: "tool.assessor", NoRedact: true})
 	w.must(err)
@@ -103,7 +103,7 @@ func deleteClaimant(d *draw) step {
 	return newStep(orderDeletion, "the insurer deletes a user")
 }
 
-// orderDeletion makes the request, or looks at its progress.
+// orderDeletion makes the request, or looks at its progress. The assessor approves what has arrived.
 func orderDeletion(w *world) {
 	s := stateOf[insurer](w)
 	if s.ordered.IsZero() {
@@ -115,6 +115,9 @@ func orderDeletion(w *world) {
 		return
 	}
 	s.accepted = true
+
+	_, err = s.assessor.DeleteRuns(w.ctx(), client.DeletionOrder{Buyer: insurerID, Confirm: true})
+	w.accepted(err)
 
 	d := result.Deletions[0]
 	s.done = d.Status == "deleted" && !slices.ContainsFunc(d.Peers, func(p client.DeletionPeer) bool { return p.Status != "deleted" })
