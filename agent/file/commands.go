@@ -305,8 +305,11 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err e
 
 // forget removes everything of a file but its record.
 func forget(tx storage.Tx, f *stored) error {
+	if err := forgetUses(tx, f); err != nil {
+		return err
+	}
+
 	tx.DeleteRange(piecesOf(f.TenantID, f.ID))
-	tx.DeleteRange(storage.Prefix(useKey(f.TenantID, f.ID, "")))
 	tx.Delete(tenancy.DueKey(tenancy.DueFile, f.ExpiresAt, f.TenantID, f.ID))
 	if f.Key != "" {
 		tx.Delete(f.Key)

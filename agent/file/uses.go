@@ -28,6 +28,25 @@ func EndUse(tx storage.Tx, tenantID, runID, fileID string) {
 	tx.Delete(useKey(tenantID, fileID, runID))
 }
 
+// maxUnlinked limits the links of runs that are deleted with a file. Further links go with their runs.
+const maxUnlinked = 100
+
+// forgetUses undoes NoteUse for a file that is being deleted.
+func forgetUses(tx storage.Tx, f *stored) error {
+	prefix := useKey(f.TenantID, f.ID, "")
+	var links []string
+	err := tx.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+		links = append(links, tenancy.RunLinkKey(f.TenantID, key[len(prefix):], tenancy.LinkFile, f.ID))
+		return len(links) < maxUnlinked
+	})
+
+	for _, link := range links {
+		tx.Delete(link)
+	}
+	tx.DeleteRange(storage.Prefix(prefix))
+	return err
+}
+
 // IsExclusive reports whether a file exists, and no stored run uses it but those that leave.
 func IsExclusive(r storage.Reader, tenantID, fileID string, leaves func(runID string) bool) (bool, error) {
 	table := newTable()

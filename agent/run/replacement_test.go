@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/retention"
 	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -247,6 +248,25 @@ func TestReplacement_NotByPeer(t *testing.T) {
 	}
 }
 
+// takeTombstones deletes the tombstones of an expired run, and returns the organisations that they name.
+func takeTombstones(tx storage.Tx, runID string) (organizations string, err error) {
+	tenant, err := tenancy.GetTenant(tx, tenantID)
+	if err != nil {
+		return "", err
+	}
+
+	all, err := retention.Tombstones(tx, tenantID, tenant.RunHash("", runID))
+	for _, tombstone := range all {
+		for _, to := range tombstone.Addressees {
+			organizations += to.Organization
+		}
+		for _, hash := range tombstone.Hashes {
+			tx.Delete(tenancy.TenantKey(tenantID, "run-tombstones", hash, runID))
+		}
+	}
+	return organizations, err
+}
+
 // The first id keeps leading to the result, and so does the idempotency key.
 func TestReplacement_Retention(t *testing.T) {
 	for key, kept := range map[string]time.Duration{"": 0, "once": 23 * time.Hour} {
@@ -254,6 +274,7 @@ func TestReplacement_Retention(t *testing.T) {
 			req := text("hi")
 			req.IdempotencyKey, req.Options.TimeoutMS = key, time.Hour.Milliseconds()
 			f := mustFailover(t, req, globex, initech)
+			take := storage.Define(f.reg, "test.tombstones", takeTombstones)
 			f.store.Start()
 			f.mustKeep(t, time.Minute)
 			lost := f.lose(nil)
@@ -267,6 +288,12 @@ func TestReplacement_Retention(t *testing.T) {
 				t.Fatalf("a run was deleted within %v", kept)
 			}
 			<-time.After(2 * time.Hour)
+
+			// A deletion request must still reach the peer that was sent the run.
+			addressees, _, err := take.Do(t.Context(), f.store, "", lost.ID)
+			if err != nil || addressees != "globex" {
+				t.Errorf("got tombstones for %q and %v, want globex", addressees, err)
+			}
 			f.mustBeGone(t, map[string]string{"lost": lost.ID, "replacing": lost.ReplacedBy})
 		})
 	}

@@ -125,6 +125,7 @@ func runSamples() map[string]sample {
 			body := object{"agent": object{"instructions": "Be brief."}, "run_request": harness.Body("hello", nil)}
 			return request{params: map[string]string{"agent_id": w.Agent}, body: body}
 		},
+		"GET /v1/run-deletions": func(*world) request { return request{} },
 		"POST /v1/run-deletions": func(w *world) request {
 			userID := fresh("usr")
 			w.Journal(w.t, w.Create(w.t, "x", object{"context": object{"user_id": userID}}))

@@ -59,12 +59,16 @@ func DeleteOnRequest(tx storage.Tx, st *state.State, d *tenancy.RunDeletion) (go
 		return false, err
 	}
 
-	t.endUses(tx, st.TenantID)
+	t.unlink(tx, st.TenantID)
 	t.DeletionID = d.ID()
 	return true, t.save(tx, st.TenantID, d.Subject, t.User, t.Root)
 }
 
-func (t *Tombstone) endUses(tx storage.Tx, tenantID string) {
+// unlink removes the entries by which files and other attempts refer to a deleted run.
+func (t *Tombstone) unlink(tx storage.Tx, tenantID string) {
+	for _, runID := range t.Attempts {
+		tx.Delete(tenancy.RunLinkKey(tenantID, runID, tenancy.LinkAttempt, t.RunID))
+	}
 	for _, fileID := range t.FileIDs {
 		file.EndUse(tx, tenantID, t.RunID, fileID)
 	}
@@ -148,7 +152,7 @@ func saveTombstones(tx storage.Tx, k state.Keys, all []*Tombstone) error {
 		var err error
 		expired := t.RunID == k.RunID
 		if expired {
-			t.endUses(tx, k.TenantID)
+			t.unlink(tx, k.TenantID)
 		}
 
 		switch {
