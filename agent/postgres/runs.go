@@ -206,7 +206,7 @@ func (s *Sink) writeRuns(ctx context.Context, batch []runCopy) (refused []refuse
 		}
 		if c.Origin != "" || c.UserHash != "" {
 			owners = append(owners, row{table: ownersTable, values: []*string{
-				&c.clusterID, &c.Run.TenantID, &c.Run.ID, &c.Origin, optional(c.UserHash), at(&c.Run.CreatedAt),
+				&c.clusterID, &c.Run.TenantID, &c.Run.ID, &c.Origin, optional(c.UserHash), at(&c.OriginTime),
 			}})
 		}
 		runs = append(runs, runRow(&c.clusterID, c.Run, c.last))

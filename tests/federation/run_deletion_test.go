@@ -82,7 +82,7 @@ func newKeeper(t *testing.T, name string, db *harness.Postgres) *keeper {
 }
 
 // buyFrom sends the runs of some agents to a seller that promises to delete on request.
-func (k *keeper) buyFrom(t *testing.T, seller *keeper, agentIDs ...string) {
+func (k *keeper) buyFrom(t *testing.T, seller *keeper, agentIDs ...string) (peeringID string) {
 	b := &border{from: k.company, to: seller.company, peering: invite(t, k.Admin(t, 0), seller.Admin(t, 0))}
 	seller.Admin(t, 0).PutOpenExports(t, 200, b.peering, []any{map[string]any{
 		"tenant_id": k.tenant.ID, "local_tenant_id": seller.tenant.ID, "scopes": allScopes, "delete_on_request": true,
@@ -91,6 +91,7 @@ func (k *keeper) buyFrom(t *testing.T, seller *keeper, agentIDs ...string) {
 		b.route(t, k.tenant, agentID)
 		awaitTarget(t, k.tenant, agentID)
 	}
+	return b.peering
 }
 
 // indexMemory searches each namespace that runs have written at each member, and returns their number.
@@ -209,6 +210,39 @@ func TestRunDeletion_Everywhere(t *testing.T) {
 
 	buyer.verifiesStatement(t, broker, 4)
 	broker.verifiesStatement(t, seller, 2)
+}
+
+// TestRunDeletion_OnlyArchived deletes runs that only PostgreSQL still has.
+//
+// Requirements: T9.
+func TestRunDeletion_OnlyArchived(t *testing.T) {
+	t.Parallel()
+	db := harness.StartPostgres(t)
+	buyer, seller := newKeeper(t, "acme", db), newKeeper(t, "globex", db)
+	peeringID := buyer.buyFrom(t, seller, seller.tenant.Agent)
+
+	rowsOf := func(k *keeper) func() int {
+		const query = "SELECT 1 FROM agentos.run_content WHERE output IS NOT NULL AND tenant_id = '%s'"
+		return func() int { return len(strings.Fields(db.Query(t, query, k.tenant.ID))) }
+	}
+	own := buyer.tenant.Ask(t, buyer.tenant.Agent, "without a user")
+	await(t, buyer.tenant.Client, own, final)
+	await(t, buyer.tenant.Client, buyer.tenant.Ask(t, seller.tenant.Agent, "a claim", `"context":{"user_id":"claimant-7"}`), final)
+	awaitCount(t, "rows of the buyer", rowsOf(buyer), 2)
+	awaitCount(t, "rows of the seller", rowsOf(seller), 1)
+
+	for k, left := range map[*keeper]int{buyer: 1, seller: 0} {
+		k.tenant.Want(t, 200, "PUT", "/v1/agents/"+k.tenant.Agent, `{"agent":{"run_retention_ms":1000}}`)
+		awaitCount(t, "stored runs", func() int { return len(runsOf(t, k.tenant.Client)) }, left)
+	}
+
+	buyer.tenant.Want(t, 200, "POST", "/v1/run-deletions", harness.JSON(`{"deletion":{"run_id":%q,"confirm":true}}`, own))
+	awaitCount(t, "rows of the buyer", rowsOf(buyer), 1)
+
+	// Without a grant, the seller doesn't search its archive, and must not claim to have deleted anything.
+	seller.Admin(t, 0).PutOpenExports(t, 200, peeringID, []any{})
+	deleteUser(t, buyer.tenant.Client, "claimant-7")
+	awaitDeletion(t, buyer.tenant.Client, "claimant-7", "deleted", "unable")
 }
 
 // verifiesStatement ends the peering with a seller, and verifies the closing statement with its lines.

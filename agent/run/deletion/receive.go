@@ -18,9 +18,10 @@ import (
 const (
 	// MaxRunIDs limits Scope.RunIDs.
 	MaxRunIDs = 200
-	// MaxOpen limits the open requests of one buyer, and MaxUnmatched its requests in a day for which
-	// only the archive may have anything.
-	MaxOpen, MaxUnmatched = 200, 100
+	// MaxOpen limits the open requests of one buyer.
+	MaxOpen = 200
+	// MaxUnmatched limits the users and runs that a buyer names in a day, and that only the archive may have.
+	MaxUnmatched = MaxRunIDs
 	// maxSkew is how far a buyer's clock may be ahead.
 	maxSkew = 5 * time.Minute
 )
@@ -81,6 +82,14 @@ func (s *Service) admit(r storage.Reader, a *Arrival) (Outcome, *receiveArgs, er
 		return nothing, nil, err
 	}
 
+	archived, err := s.o.Archive.Exists(r)
+	if err != nil {
+		return nothing, nil, err
+	}
+	if archived && !a.Granted { // the archive is searched only for a buyer with a grant
+		nothing = Outcome{Unable, "The grant has ended, and the peer's archive may have the data."}
+	}
+
 	tenant, err := tenancy.GetTenant(r, a.TenantID)
 	if fault.Is(err, fault.NotFound) {
 		return nothing, nil, nil
@@ -102,11 +111,18 @@ func (s *Service) admit(r storage.Reader, a *Arrival) (Outcome, *receiveArgs, er
 	if err != nil {
 		return nothing, nil, err
 	}
-	args := &receiveArgs{Request: *q, Promised: a.Promised, Unmatched: covered.isEmpty()}
-	if args.Unmatched {
-		if archived, err := s.o.Archive.Exists(r); !archived || !a.Granted {
-			return nothing, nil, err
-		}
+	if covered.isEmpty() && (!archived || !a.Granted) {
+		return nothing, nil, nil
+	}
+
+	args := &receiveArgs{Request: *q, Promised: a.Promised}
+	switch matched := covered.matchedRunIDs(); {
+	case !archived:
+		args.Request.RunIDs = matched
+	case !q.OfUser:
+		args.Unmatched = len(q.RunIDs) - len(matched)
+	case covered.isEmpty():
+		args.Unmatched = 1
 	}
 
 	if a.Promised {
@@ -153,14 +169,14 @@ func (q *request) answer() Outcome {
 type receiveArgs struct {
 	Request  request `json:"request"`
 	Promised bool    `json:"promised,omitempty"`
-	// Unmatched says that the store has nothing that the request covers.
-	Unmatched bool `json:"unmatched,omitempty"`
+	// Unmatched counts the users and runs that the request names, and of which the store has nothing.
+	Unmatched int `json:"unmatched,omitempty"`
 }
 
-// dailyCount counts a buyer's unmatched requests in a day.
+// dailyCount is the sum of a buyer's receiveArgs.Unmatched in a day.
 type dailyCount struct {
-	Day      string `json:"day"`
-	Requests int    `json:"requests"`
+	Day       string `json:"day"`
+	Unmatched int    `json:"unmatched"`
 }
 
 func (q *request) countKey() string {
@@ -178,7 +194,7 @@ func (a *receiveArgs) checkRoom(r storage.Reader, now time.Time) (count dailyCou
 		count = dailyCount{Day: today}
 	}
 
-	tooManyUnmatched := a.Unmatched && count.Requests >= MaxUnmatched
+	tooManyUnmatched := count.Unmatched+a.Unmatched > MaxUnmatched
 	if len(open) >= MaxOpen || tooManyUnmatched {
 		return count, fault.New(fault.RateLimited, "Rate limit exceeded: too many deletion requests; retry later.").
 			With("limit", "federation.deletions").After(time.Minute)
@@ -196,8 +212,8 @@ func evalReceive(tx storage.Tx, a receiveArgs) (none struct{}, err error) {
 	}
 
 	count, err := a.checkRoom(tx, tx.Now())
-	if err == nil && a.Unmatched {
-		count.Requests++
+	if err == nil && a.Unmatched > 0 {
+		count.Unmatched += a.Unmatched
 		err = jsonkv.Set(tx, q.countKey(), &count)
 	}
 	if err == nil && a.Promised {

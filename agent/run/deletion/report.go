@@ -51,7 +51,7 @@ func Notes() []string {
 		"The audit log, usage, receipts and budget counters remain, with the ids of principals, users and conversations. So does " +
 			"shared memory.",
 		"No node can reach what tools, model providers, outside agents, traces and earlier backups have.",
-		"Runs that expired before store version 23 was finalised can't be traced to peers.",
+		"Runs that expired before store version 23 was finalised, or that a restore has lost, can't be traced to peers.",
 	}
 }
 

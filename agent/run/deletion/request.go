@@ -153,6 +153,14 @@ func (q *request) coversUser(t *retention.Tombstone) bool {
 	return q.OfUser && t.User == q.Subject && createdMS <= q.Until.UnixMilli()
 }
 
+// localUntil returns the cut-off for times of this cluster's clock, which may be behind a buyer's.
+func (q *request) localUntil() time.Time {
+	if !q.RequestedAt.IsZero() && q.RequestedAt.Before(q.Until) {
+		return q.RequestedAt
+	}
+	return q.Until
+}
+
 func (q *request) endedHere() bool { return q.Status == Deleted || q.Status == Refused }
 
 func (q *request) isOpen() bool {

@@ -357,7 +357,7 @@ func (s *Service) planOwn(r storage.Reader, q *request) (p plan, err error) {
 		p.known = earlier[len(earlier)-1:]
 		isNew, err = s.supersedes(r, covered, p.known[0])
 	} else if !q.OfUser && covered.isEmpty() {
-		err = state.ErrNoRun()
+		err = s.requireArchive(r)
 	}
 	if err != nil || !isNew {
 		return p, err
@@ -375,6 +375,15 @@ func (s *Service) planOwn(r storage.Reader, q *request) (p plan, err error) {
 
 	p.next = covered
 	return p, nil
+}
+
+// requireArchive refuses an order for a run that the store doesn't know, unless the archive may have its rows.
+func (s *Service) requireArchive(r storage.Reader) error {
+	archived, err := s.o.Archive.Exists(r)
+	if err == nil && !archived {
+		return state.ErrNoRun()
+	}
+	return err
 }
 
 // supersedes reports whether a new request would delete more than the last one. The person may have

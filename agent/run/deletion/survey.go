@@ -222,18 +222,43 @@ func (s *survey) addLinked(r storage.Reader, of *storedRun) error {
 		return err
 	}
 
-	sameWork, err := s.add(r, append(turns, of.Previous, of.ResumeOf, of.ResumedBy, t.Replaces, replacement), ofOrigin(t.Origin))
+	sources := []string{of.Previous, of.ResumeOf, of.ResumedBy, t.Replaces, replacement}
+	sameWork, err := s.add(r, append(turns, sources...), ofOrigin(t.Origin))
 	if err != nil {
 		return err
 	}
 
 	// An equal input also makes a run the retry of a failed event's, whoever has sent it.
-	retries, err := s.add(r, append(t.Attempts, of.RetriedBy), func(other *storedRun) bool {
+	attempts := append(slices.Clone(t.Attempts), of.RetriedBy)
+	retries, err := s.add(r, attempts, func(other *storedRun) bool {
 		retriedBySeller := t.Origin != "" && other.tombstone.Origin == "" && other.CreatedMS >= of.CreatedMS
 		return retriedBySeller || other.tombstone.Subject == t.Subject
 	})
+	if err != nil {
+		return err
+	}
+
 	s.linked = slices.Concat(s.linked, sameWork, retries)
-	return err
+	return s.addExpired(r, of, slices.Concat(sources, attempts))
+}
+
+// addExpired links those relatives of a run that have expired, and have left a tombstone of the same user.
+// They may have gone to other peers than that run.
+func (s *survey) addExpired(r storage.Reader, of *storedRun, runIDs []string) error {
+	for _, runID := range runIDs {
+		if runID == "" || s.read[runID] != nil || slices.Contains(s.q.Linked, runID) || slices.Contains(s.linked, runID) {
+			continue
+		}
+
+		left, err := retention.Tombstones(r, s.q.TenantID, s.tenant.RunHash(s.q.Origin, runID))
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(left, func(t *retention.Tombstone) bool { return t.User == of.tombstone.User }) {
+			s.linked = append(s.linked, runID)
+		}
+	}
+	return nil
 }
 
 // turnsBeside returns the runs of a run's conversation, unless it has returned them before.
@@ -301,9 +326,11 @@ func (s *survey) covers(runID string) bool { return s.read[runID] != nil && s.re
 // countOwned counts the user's memory and stored responses.
 func (s *survey) countOwned(r storage.Reader) error {
 	q := s.q
-	untilMS := q.Until.UnixMilli()
+	untilMS := q.localUntil().UnixMilli()
 	for _, t := range s.all() {
-		untilMS = max(untilMS, t.WorkedMS)
+		if q.coversUser(t) { // a later replay or retry must not take the memory of a user who has returned
+			untilMS = max(untilMS, t.WorkedMS)
+		}
 	}
 	s.workedUntil = state.TimeOf(untilMS)
 
@@ -318,6 +345,18 @@ func (s *survey) countOwned(r storage.Reader) error {
 	responseIDs, err := responsestore.Owned(r, q.TenantID, q.Subject, s.workedUntil)
 	s.responses = len(responseIDs)
 	return err
+}
+
+// matchedRunIDs returns the named runs of which anything is stored.
+func (s *survey) matchedRunIDs() []string {
+	roots := map[string]bool{}
+	for _, t := range s.all() {
+		roots[t.Root] = true
+	}
+
+	return slices.DeleteFunc(slices.Clone(s.q.RunIDs), func(runID string) bool {
+		return !s.covers(runID) && !roots[s.tenant.RunHash(s.q.Origin, runID)] && s.damaged == 0
+	})
 }
 
 func (s *survey) isEmpty() bool {
@@ -336,7 +375,7 @@ func (s *survey) asks() (all []Ask) {
 		for _, to := range t.Addressees {
 			next := Ask{PeeringID: to.PeeringID, Organization: to.Organization, TenantID: to.TenantID}
 			next.Status = Waiting
-			next.Until = q.Until.Add(-time.Millisecond) // a later run may have the same millisecond
+			next.Until = q.localUntil().Add(-time.Millisecond) // a later run may have the same millisecond
 			if to.KnowsUser && q.coversUser(t) {
 				next.UserID = cmp.Or(to.Alias, plainName)
 			}

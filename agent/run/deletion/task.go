@@ -287,6 +287,9 @@ func (s *Service) deleteRows(ctx context.Context, left *survey, gone []*retentio
 	if q.OfUser {
 		rows.UserHash = q.Subject
 	}
+	if q.Origin == "" { // the tenant's own run may have expired without a trace
+		rows.RunIDs = append(rows.RunIDs, q.RunIDs...)
+	}
 
 	err = s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
 		if archived, err = s.o.Archive.Exists(r); !archived || q.UserID == "" {

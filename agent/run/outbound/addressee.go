@@ -1,8 +1,6 @@
 package outbound
 
 import (
-	"time"
-
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -68,18 +66,4 @@ func linkRefuser(tx storage.Tx, st *state.State, f *run.Forwarding) error {
 
 	to, _ := AddresseeOf(tx, st, f) // a damaged run must still move on, and the peer is then asked by its id
 	return jsonkv.Set(tx, key, &to)
-}
-
-// OriginTime returns the time of a run's first event. Every organisation that has the run reads the
-// same time there, so comparing it needs no common clock.
-func OriginTime(r storage.Reader, st *state.State) (time.Time, error) {
-	if !st.Remote.FromPeer() {
-		return state.TimeOf(st.CreatedMS), nil
-	}
-
-	first, err := st.ReadEvent(r, 1)
-	if err != nil {
-		return time.Time{}, err
-	}
-	return time.Parse(time.RFC3339, string(first.Time))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
@@ -29,6 +30,8 @@ type Journal struct {
 	PrincipalID string
 	// Origin is Subject.Origin, and UserHash the keyed hash of the subject's user, or "".
 	Origin, UserHash string
+	// OriginTime is that of the function OriginTime.
+	OriginTime time.Time
 	// ChargeUSD is set by JournalWithCharge, for an ended run that was sold or bought at a price.
 	ChargeUSD *float64
 }
@@ -100,6 +103,9 @@ func (s *Service) journal(ctx context.Context, tenantID, runID string, last uint
 func (j *Journal) setOwner(r storage.Reader, st *state.State, rec *state.Record) error {
 	subject, err := SubjectOf(r, st, rec, j.Run.Context.UserID)
 	j.Origin = subject.Origin
+	if err == nil {
+		j.OriginTime, err = OriginTime(r, st)
+	}
 	if err != nil || subject.UserID == "" {
 		return err
 	}

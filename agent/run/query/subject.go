@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
@@ -63,4 +64,18 @@ func (f *Filter) matchesUser(r storage.Reader, st *state.State) (bool, error) {
 		return namesPartner || s.Origin == "", err
 	}
 	return s == Subject{Origin: origin, UserID: plain}, err
+}
+
+// OriginTime returns the time of a run's first event. Every organisation that has the run reads the
+// same time there, so comparing it needs no common clock.
+func OriginTime(r storage.Reader, st *state.State) (time.Time, error) {
+	if !st.Remote.FromPeer() {
+		return state.TimeOf(st.CreatedMS), nil
+	}
+
+	first, err := st.ReadEvent(r, 1)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return time.Parse(time.RFC3339, string(first.Time))
 }

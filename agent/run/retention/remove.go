@@ -59,16 +59,21 @@ func DeleteOnRequest(tx storage.Tx, st *state.State, d *tenancy.RunDeletion) (go
 		return false, err
 	}
 
-	t.unlink(tx, st.TenantID)
+	t.unlinkAttempts(tx, st.TenantID)
+	t.unlinkFiles(tx, st.TenantID)
 	t.DeletionID = d.ID()
 	return true, t.save(tx, st.TenantID, d.Subject, t.User, t.Root)
 }
 
-// unlink removes the entries by which files and other attempts refer to a deleted run.
-func (t *Tombstone) unlink(tx storage.Tx, tenantID string) {
+// unlinkAttempts removes the entries by which other attempts refer to a deleted run.
+func (t *Tombstone) unlinkAttempts(tx storage.Tx, tenantID string) {
 	for _, runID := range t.Attempts {
 		tx.Delete(tenancy.RunLinkKey(tenantID, runID, tenancy.LinkAttempt, t.RunID))
 	}
+}
+
+// unlinkFiles removes the entries by which files refer to a deleted run.
+func (t *Tombstone) unlinkFiles(tx storage.Tx, tenantID string) {
 	for _, fileID := range t.FileIDs {
 		file.EndUse(tx, tenantID, t.RunID, fileID)
 	}
@@ -152,15 +157,20 @@ func saveTombstones(tx storage.Tx, k state.Keys, all []*Tombstone) error {
 		var err error
 		expired := t.RunID == k.RunID
 		if expired {
-			t.unlink(tx, k.TenantID)
+			t.unlinkFiles(tx, k.TenantID)
+		}
+		if expired && len(t.Addressees) == 0 { // otherwise deleting another attempt must lead to those peers
+			t.unlinkAttempts(tx, k.TenantID)
 		}
 
 		switch {
 		case len(t.Addressees) > 0:
 			err = t.save(tx, k.TenantID, t.User, t.Root)
-		case expired && t.User != "" && len(t.FileIDs)+len(t.EventIDs) > 0:
-			keepUntil(tx, k, tombstoneKey(k.TenantID, t.User, k.RunID), tx.Now().Add(remainsKept))
-			err = t.save(tx, k.TenantID, t.User)
+		case expired && len(t.FileIDs)+len(t.EventIDs) > 0:
+			err = t.save(tx, k.TenantID, t.User, t.Root)
+			for _, hash := range t.Hashes {
+				keepUntil(tx, k, tombstoneKey(k.TenantID, hash, k.RunID), tx.Now().Add(remainsKept))
+			}
 		}
 		if err != nil {
 			return err

@@ -27,10 +27,10 @@ type Tombstone struct {
 	Hashes []string `json:"hashes"`
 	// DeletionID is the request that has deleted the run, or "" if the run has expired.
 	DeletionID string `json:"deletion_id,omitempty"`
-	// RootMS is when the topmost run was created here, and RootOriginMS is its outbound.OriginTime.
+	// RootMS is when the topmost run was created here, and RootOriginMS is its query.OriginTime.
 	RootMS       int64 `json:"root_ms"`
 	RootOriginMS int64 `json:"root_origin_ms"`
-	// OriginMS is the run's own outbound.OriginTime. WorkedMS is when it ended, if this tenant executed it.
+	// OriginMS is the run's own query.OriginTime. WorkedMS is when it ended, if this tenant executed it.
 	OriginMS int64 `json:"origin_ms"`
 	WorkedMS int64 `json:"worked_ms,omitempty"`
 
@@ -91,7 +91,7 @@ func (t *Tombstone) readTimes(r storage.Reader, st *state.State) error {
 		root = parent
 	}
 
-	atOrigin, err := outbound.OriginTime(r, root)
+	atOrigin, err := query.OriginTime(r, root)
 	t.RootMS = root.CreatedMS
 	t.RootOriginMS = atOrigin.UnixMilli()
 

@@ -82,6 +82,22 @@ func TestRunDeletion_Resumes(t *testing.T) {
 	})
 }
 
+// The file of an expired run without a user is found by the run's id.
+func TestRunDeletion_ExpiredRun(t *testing.T) {
+	inAged(t, func(a *aged) {
+		a.putAgent(a.admin, minuteAgent, time.Minute)
+		runID := a.create(a.admin, minuteAgent, withFile(userRequest("", "/say done"), a.upload(a.admin, secretOf(claimant))))
+		a.wait(5 * time.Minute)
+		if a.has(a.admin, runID) {
+			t.Fatal("the run hasn't expired")
+		}
+		a.wantStored(true, secretOf(claimant), a.org)
+
+		a.carryOut(a.admin, client.DeletionOrder{RunID: runID}, "deleted")
+		a.wantStored(false, secretOf(claimant), a.org)
+	})
+}
+
 // A repeated request doesn't act again after its run was deleted, and a user's stored responses go too.
 func TestRunDeletion_KeysAndResponses(t *testing.T) {
 	inAged(t, func(a *aged) {

@@ -152,6 +152,72 @@ func TestRunDeletion_OneForwardedRun(t *testing.T) {
 	})
 }
 
+// A replay at the seller, while the request waits there, doesn't take the memory of a user who has returned.
+func TestRunDeletion_ReturnedUser(t *testing.T) {
+	inClaims(t, 1, false, func(c *claims) {
+		covered := c.runAs(c.admin, agentOf(1), claimant, "/say "+secretOf(claimant))
+		c.carryOut(c.admin, ofClaimant, waitingAtBroker)
+
+		later := c.runAs(c.admin, agentOf(1), claimant, `/call tool.kv.put {"key":"new","value":"after-the-request"}`)
+		c.wait(time.Minute)
+		_, err := c.broker.admin.ReplayRun(c.ctx(), covered, client.Replay{})
+		c.must(err)
+		c.wait(time.Minute)
+
+		before := c.broker.recordsWith("after-the-request")
+		c.order(c.broker.admin, client.DeletionOrder{Buyer: "acme", Confirm: true})
+		c.awaitOutcomes(c.admin, ofClaimant, deletedEverywhere)
+
+		c.wantStored(false, secretOf(claimant), c.broker)
+		if after := c.broker.recordsWith("after-the-request"); !maps.Equal(before, after) || !c.has(c.broker.admin, later) {
+			t.Errorf("got %d records of the later run and its memory, want the same %d", len(after), len(before))
+		}
+	})
+}
+
+// Deleting a retry also reaches the peer of the first attempt, which has expired at the buyer.
+func TestRunDeletion_ExpiredAttempt(t *testing.T) {
+	inClaims(t, 1, true, func(c *claims) {
+		c.plan.unkeyed = true
+		request := userRequest(claimant, "/wait 5s\n/say "+secretOf(claimant))
+		request.Options.TimeoutMS = 2000
+		first := c.create(c.admin, agentOf(1), request)
+		c.setPeriod(busyTenantID, 10*time.Minute)
+		c.wait(8 * time.Minute)
+
+		c.must(c.admin.DeleteRoute(c.ctx(), "rte_globex"))
+		failed, err := c.admin.GetRun(c.ctx(), first)
+		c.must(err)
+		created, err := c.admin.RetryRun(c.ctx(), failed)
+		c.must(err)
+		retry := created.ID
+		c.wait(5 * time.Minute)
+		if c.has(c.admin, first) || !c.has(c.admin, retry) {
+			t.Fatal("want only the first attempt to have expired")
+		}
+
+		c.carryOut(c.admin, client.DeletionOrder{RunID: retry}, deletedEverywhere)
+		c.wantStored(false, secretOf(claimant), c.orgs...)
+	})
+}
+
+// A buyer can't have invented ids stored beside one of its real runs.
+func TestRunDeletion_InventedIDs(t *testing.T) {
+	inClaims(t, 1, true, func(c *claims) {
+		a := c.arrival(busyTenantID, "")
+		bought := c.runAs(c.admin, agentOf(1), claimant, "/say done")
+		a.RunIDs = []string{bought, "run_invented"}
+		_, err := c.broker.running()[0].node.Deletions().Receive(c.ctx(), a)
+		c.must(err)
+		c.wait(time.Minute)
+
+		c.wantStored(false, "run_invented", c.broker)
+		if c.has(c.broker.admin, bought) {
+			t.Error("the real run is still stored")
+		}
+	})
+}
+
 // sell makes the broker's own agent cost a fee.
 func (c *claims) sell() {
 	_, err := c.broker.operator.AddOffer(c.ctx(), client.NewOffer{
