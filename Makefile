@@ -147,7 +147,7 @@ test-all: build
 
 # The packages whose goroutines share the most state, the slowest first. The part `race` of `faults` has the others.
 # Those include storage/replica, api, agent/loop and node/nodetest, whose tests take minutes with the race detector.
-CONCURRENT = $(addprefix ./,peer/forward model internal/limiter agent/event agent/queue peer/cluster peer/gossip peer/link \
+CONCURRENT = $(addprefix ./,peer/forward model model/limiter agent/event agent/queue peer/cluster peer/gossip peer/link \
 	peer/tunnel storage storage/cache storage/jsonkv storage/leader storage/mem)
 # So that `test-race` still runs their code, it adds two tests of whole nodes: a change of leader, and a forwarded run.
 WHOLE_NODES = -run '^(TestCluster_Isolate|TestFederation_Forward)$$' ./node/nodetest

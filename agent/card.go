@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/internal/cardtext"
-	"github.com/nexixai/agentos/internal/feature"
+	"github.com/nexixai/agentos/agent/cardtext"
 	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // KindA2A is the kind of tools that are outside agents of the Agent2Agent protocol.

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/tenancy"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/limiter"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // Limited is implemented by calls that can be admitted by the node's limiter. Calls for which it

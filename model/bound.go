@@ -3,7 +3,7 @@ package model
 import (
 	"cmp"
 
-	"github.com/nexixai/agentos/internal/outputlimit"
+	"github.com/nexixai/agentos/model/outputlimit"
 )
 
 const (

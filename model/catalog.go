@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/outputlimit"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/model/outputlimit"
 )
 
 const (

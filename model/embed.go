@@ -5,11 +5,11 @@ import (
 	"context"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/memo"
-	"github.com/nexixai/agentos/internal/turns"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/sending"
+	"github.com/nexixai/agentos/internal/turns"
+	"github.com/nexixai/agentos/model/limiter"
+	"github.com/nexixai/agentos/model/ratelimit"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 

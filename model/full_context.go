@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/outputlimit"
+	"github.com/nexixai/agentos/model/outputlimit"
 )
 
 // The estimate of an input can be too low, above all for digits. The input then takes the room of

@@ -12,7 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"

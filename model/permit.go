@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/limiter"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // directPriority is the priority of a call that belongs to no run. It is that of a normal run.

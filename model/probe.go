@@ -6,7 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // probeText is the message of a probe.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/outputlimit"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/model/outputlimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 

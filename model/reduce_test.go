@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/modeltest"
+	"github.com/nexixai/agentos/model/ratelimit"
 	"github.com/nexixai/agentos/tenancy"
 )
 

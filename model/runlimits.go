@@ -7,7 +7,7 @@ import (
 	"sort"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 

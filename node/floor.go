@@ -11,10 +11,10 @@ import (
 
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // floorInterval is how often a node whose store is below the floor tries to raise the version.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/metric"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/storage"
 )

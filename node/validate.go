@@ -10,12 +10,12 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // Validate returns the errors of all invalid settings, joined; each is a *FieldError. It doesn't open files: Start

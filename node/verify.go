@@ -14,12 +14,12 @@ import (
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy/audit"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/cardtext"
 	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"

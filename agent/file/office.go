@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // An Office file is stored as it is. Models and rulesets get its text, which is read when it is needed.

@@ -17,9 +17,9 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/tenancy"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/limiter"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/model/modeltest"
 )
 

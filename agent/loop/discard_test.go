@@ -16,10 +16,10 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/model/modeltest"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 const (

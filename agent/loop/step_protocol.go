@@ -9,8 +9,8 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 

@@ -4,12 +4,12 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"

@@ -15,10 +15,10 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/outputlimit"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/outputlimit"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 

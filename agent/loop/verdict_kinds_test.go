@@ -23,14 +23,14 @@ func errorSources() []string {
 	return []string{
 		"agent/loop/*.go", "agent/tool/*.go", "agent/tool/rest/*.go", "agent/toolauth/personal.go", "agent/internal/a2a/*.go",
 		"agent/run/*.go", "agent/run/internal/state/limit.go", "peer/forward/follow.go",
-		"model/*.go", "model/route/*.go", "model/provider/transport/*.go", "internal/ratelimit/*.go", "internal/mcp/*.go",
+		"model/*.go", "model/route/*.go", "model/provider/transport/*.go", "model/ratelimit/*.go", "internal/mcp/*.go",
 		"tenancy/quota/*.go", "tenancy/budget/reserve.go", "tenancy/internal/spending/*.go",
 	}
 }
 
 // constantSources are further files with the constants that those errors use.
 func constantSources() []string {
-	return []string{"agent/*.go", "agent/payload/*.go", "internal/fault/*.go", "internal/outputlimit/*.go"}
+	return []string{"agent/*.go", "agent/payload/*.go", "internal/fault/*.go", "model/outputlimit/*.go"}
 }
 
 func decisiveDetails() []string { return []string{"reason", "service", "limit", payload.DetailCause} }

@@ -17,10 +17,10 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/outputlimit"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/outputlimit"
 	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/model/ratelimit"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/tenancy/quota"
 )

@@ -16,9 +16,9 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/connlimit"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/tenancy"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/nexixai/agentos/agent/memory"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/modeltest"
+	"github.com/nexixai/agentos/model/ratelimit"
 	"github.com/nexixai/agentos/storage"
 )
 

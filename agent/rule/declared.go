@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/agent/caller"
 )
 
 // maxSubschemas limits the search for one property, because references may be circular.

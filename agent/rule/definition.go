@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/internal/fault"
 )
 

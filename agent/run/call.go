@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/approval"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
 )

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/queue"
-	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/model/limiter"
 )
 
 // RateLimit is the Waiting.Limit of a run that is queued for a model backend.

@@ -6,7 +6,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/outputlimit"
+	"github.com/nexixai/agentos/model/outputlimit"
 )
 
 // Standing is what a run says about the target that has it.

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/internal/a2a"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/toolauth"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/mcp"

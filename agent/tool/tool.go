@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/toolauth"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/mcp"

@@ -19,11 +19,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mask"

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/urlkey"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 type sealURLArgs struct {

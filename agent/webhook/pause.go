@@ -3,9 +3,9 @@ package webhook
 import (
 	"context"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/tenancy"
 )
 

@@ -5,9 +5,9 @@ import (
 	"context"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/urlkey"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 func (w *stored) storedURL() urlkey.Stored { return urlkey.Stored{URL: w.URL, Sealed: w.SealedURL} }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
-	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/api/resourcekind"
 )
 
 // schemaNames returns the schemas of the types that are neither part of another type nor named like

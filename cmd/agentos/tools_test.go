@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/api/resourcekind"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
-	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 const stock = `{"tool_id":"tool.stock","tenant_id":"tnt_a","kind":"worker","description":"Old.","approval":"always","config":{"queue":"stock","timeout_ms":30000}}`

@@ -32,7 +32,7 @@ func TestFloor_NoOldVersions(t *testing.T) {
 // readFloor reads feature.Floor from the source, because this package must not import that one.
 func readFloor(t *testing.T) int {
 	t.Helper()
-	source, err := os.ReadFile(root + "/internal/feature/feature.go")
+	source, err := os.ReadFile(root + "/storage/feature/feature.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func namedStoreVersions(tree *ast.File) (versions []int) {
 // A gate that only compares the result of Require with nil takes a failed read for an old store.
 func TestFloor_GatesKeepErrors(t *testing.T) {
 	for _, f := range parse(t) {
-		if f.test || !slices.Contains(f.imports, module+"/internal/feature") {
+		if f.test || !slices.Contains(f.imports, module+"/storage/feature") {
 			continue
 		}
 

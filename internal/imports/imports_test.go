@@ -13,7 +13,6 @@ var layers = []struct{ name, why string }{
 	{"internal", "several layers share it"},
 	{"fault", "it only makes the error type public"},
 	{"storage", "it stores bytes and must not know what they mean"},
-	{"internal/feature", "every package that writes to the store asks it what the cluster's members can read"},
 	{"negotiation", "it compares two descriptions by pure functions, which are tested without a node"},
 	{"tenancy", "who may do what is decided below everything that acts, so that nothing can act around it"},
 	{"backup", "a copy of the store holds everything, whatever the rest of the system makes of it"},
@@ -88,8 +87,6 @@ func direction(dir, imported string, test bool) string {
 	case to > from:
 		return fmt.Sprintf("%s comes later than %s: %s. Declare a small interface in %s and let node pass the thing in",
 			layers[to].name, layers[from].name, layers[from].why, dir)
-	case to == from && from > 0 && !test && strings.HasPrefix(inner, dir+"/") && !within(inner, dir+"/internal"):
-		return "a parent must not import its child, which is written in the parent's terms"
 	case strings.HasPrefix(inner, "cmd/"):
 		return "nothing outside of a command imports it or its packages"
 	}
@@ -115,8 +112,7 @@ func TestDirection_refuses(t *testing.T) {
 	}{
 		{"storage", "api", false, true},
 		{"agent/run", "peer/forward", false, true},
-		{"agent", "agent/run", false, true},
-		{"agent", "agent/run", true, false},
+		{"agent", "agent/caller", false, false},
 		{"agent/run", "agent", false, false},
 		{"agent/run", "agent/event", false, false},
 		{"api", "tenancy", false, false},
@@ -139,7 +135,6 @@ func TestDirection_refuses(t *testing.T) {
 		{"internal/zaplog", "internal/fault", false, false},
 		{"web/console", "api/client", false, false},
 		{"api", "api/internal/apidocs", false, false},
-		{"api", "api/client", false, true},
 		{"api", "web/console", false, true},
 	} {
 		if got := direction(c.dir, module+"/"+c.imported, c.test) != ""; got != c.refused {

@@ -17,13 +17,13 @@ import (
 
 	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/mask"
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/tenancy"
 )
 

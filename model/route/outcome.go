@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // outcomeMemory is how long the last call of a backend counts for its health.

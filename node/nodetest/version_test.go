@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // The store versions between which a cluster is upgraded node by node.

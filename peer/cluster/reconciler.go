@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
 )

@@ -13,8 +13,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/peer/instance"

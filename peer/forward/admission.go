@@ -7,7 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/peer/registry"
 )
 

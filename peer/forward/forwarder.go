@@ -15,8 +15,8 @@ import (
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/model/limiter"
 )
 
 // Runs is the store of runs, as used by a relay. LoadForward sees what this node has written.

@@ -13,8 +13,8 @@ import (
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy/quota"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/model/limiter"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/forward"

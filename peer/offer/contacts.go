@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // contacts returns the sorted contact data in the instructions of agents, by agent. It is called

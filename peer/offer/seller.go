@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/caller"
+	"github.com/nexixai/agentos/agent/cardtext"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/internal/caller"
-	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"

@@ -9,10 +9,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/tenancy"
 )
 

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )

@@ -5,9 +5,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
 

@@ -15,7 +15,7 @@ func Features(root string) (map[string]int, error) {
 	if err != nil {
 		return nil, err
 	}
-	pkg, err := from.Import(module + "internal/feature")
+	pkg, err := from.Import(module + "storage/feature")
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/api/resourcekind"
 	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/objectform"
 	"github.com/nexixai/agentos/web/console/internal/ui"

@@ -5,7 +5,7 @@ import (
 	"net/url"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/api/resourcekind"
 	"github.com/nexixai/agentos/web/console/internal/objectform"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/resourcekind"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/resourcekind"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/targets"

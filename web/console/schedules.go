@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/api/resourcekind"
 	"github.com/nexixai/agentos/web/console/internal/objectform"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )

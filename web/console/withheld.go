@@ -3,7 +3,7 @@ package console
 import (
 	"cmp"
 
-	"github.com/nexixai/agentos/internal/person"
+	"github.com/nexixai/agentos/api/client/person"
 )
 
 // A peer that withholds its journal reports these placeholders instead of names. Pages describe

@@ -13,9 +13,9 @@ import (
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/retention"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )

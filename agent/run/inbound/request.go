@@ -9,8 +9,8 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // inboundTooling is the part of an Inbound that only requests with lists of tools have.

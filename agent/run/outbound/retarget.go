@@ -10,10 +10,10 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // A held run follows the verdicts on its route's targets: its relay places it again, and stores what has

@@ -16,12 +16,12 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/tenancy"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/outputlimit"
+	"github.com/nexixai/agentos/model/outputlimit"
 )
 
 // Audience is the buyers for whom a failure marks an offer.

@@ -16,8 +16,8 @@ import (
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/outputlimit"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/outputlimit"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/quota"
 )

@@ -14,11 +14,11 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/allowance"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )

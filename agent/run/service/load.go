@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/query"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"

@@ -7,8 +7,8 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/repeat"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // admitRepeat decides whether the new run may take up the work of the run that it retries or resumes.

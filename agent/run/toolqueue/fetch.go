@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/run/internal/state"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"

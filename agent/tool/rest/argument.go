@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/internal/fault"
 )
 

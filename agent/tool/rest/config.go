@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolauth"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/agent/caller"
 )
 
 // canned answers each request with 201.

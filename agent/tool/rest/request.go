@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 )

@@ -15,11 +15,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/tool/tooltest"
 	"github.com/nexixai/agentos/agent/toolauth"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/internal/reply"
+	"github.com/nexixai/agentos/api/resourcekind"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/jsondiff"
-	"github.com/nexixai/agentos/internal/resourcekind"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )

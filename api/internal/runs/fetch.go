@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/internal/reply"
 	"github.com/nexixai/agentos/api/internal/request"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 )
 

@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/worker"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"

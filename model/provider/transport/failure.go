@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // Kind says who or what is at fault when a call fails. It decides the code that callers see, whether the call may be repeated, and which

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 func tooMany(reason string, header ...string) transport.Failure {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // A limit on tokens makes the node reduce its output limit, and a long answer is discarded and repeated.

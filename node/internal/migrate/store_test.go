@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/node/internal/migrate"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"

@@ -1,8 +1,8 @@
 package state
 
 import (
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // Recipient is the outside agent to which a call is about to send a message.

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/tool/rest/openapi"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/rest"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 )
 

@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/cardtext"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
-	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/resourcekind"
 	"github.com/nexixai/agentos/internal/rawjson"
-	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 // The nouns that wrap documents, for the kinds that others refer to or that need special care.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/feature"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // stopIfBelowFloor stops all nodes of an organisation whose store can't be upgraded node by node, and

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/client/person"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
-	"github.com/nexixai/agentos/internal/person"
 )
 
 // callIDHelp explains when the commands that resolve a call need its id.

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/client/person"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/cmd/agentos/internal/terminal"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/person"
 )
 
 // Commands returns the top-level commands of this group.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/client/person"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
-	"github.com/nexixai/agentos/internal/person"
 )
 
 // nameTimeout limits how long looking up a name delays a line of the journal.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/agent/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 )

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/model/limiter"
 )
 
 // Parties take turns within their tenant's turns, and a full queue sheds a call of the largest batch.

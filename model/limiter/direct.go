@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // Paused returns how long the server has asked calls like c to wait, and the limit that is the reason.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/feature"
 )
 
 // reader is a store that has a version and no members, and whose reads may fail.

@@ -3,7 +3,7 @@ package person_test
 import (
 	"testing"
 
-	"github.com/nexixai/agentos/internal/person"
+	"github.com/nexixai/agentos/api/client/person"
 )
 
 func TestLabel(t *testing.T) {

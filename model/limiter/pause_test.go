@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/nexixai/agentos/internal/limiter"
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/limiter"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 func refusal(unit ratelimit.Unit, wait time.Duration) limiter.Result {

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // Outcome says how an admitted call has ended.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // MaxQueue bounds the waiting calls of a Set.

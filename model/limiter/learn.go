@@ -3,7 +3,7 @@ package limiter
 import (
 	"time"
 
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // account is what calls have revealed about a key, beside the estimate.

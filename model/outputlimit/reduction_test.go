@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/nexixai/agentos/internal/outputlimit"
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/outputlimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // The limits of a request's attempts must grow and come to an end, or answers would be discarded for ever.

@@ -1,4 +1,4 @@
-package agent_test
+package resourcekind_test
 
 import (
 	"bytes"
@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/api/resourcekind"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/mem"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // A caller must not be able to store a read-only field, such as a card that no outside agent has sent.
-func TestCatalog_ReadOnlyToolFields(t *testing.T) {
+func TestReadOnly_Tool(t *testing.T) {
 	const forged = `{"tool_id":"tool.a","tenant_id":"tnt_a","kind":"http","name":"forged","server":"tool.forged",
 		"offers":[{"name":"forged"}],"left_out":[{"name":"forged"}],"card":{"name":"forged"},
 		"created_at":"2001-01-01T00:00:00Z","updated_at":"2001-01-01T00:00:00Z"}`
@@ -18,8 +21,8 @@ func TestCatalog_ReadOnlyToolFields(t *testing.T) {
 	if err := json.Unmarshal([]byte(forged), &tool); err != nil {
 		t.Fatal(err)
 	}
-	c, _ := newCatalog(t)
-	stored, _, _, err := c.PutTool(t.Context(), by("tnt_a"), tool)
+	by := tenancy.Actor{Auth: &tenancy.Auth{TenantID: "tnt_a", Principal: tenancy.Principal{ID: "usr_one"}}}
+	stored, _, _, err := newCatalog(t).PutTool(t.Context(), by, tool)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,6 +35,22 @@ func TestCatalog_ReadOnlyToolFields(t *testing.T) {
 			t.Errorf("%s: got the caller's value %s, want it ignored", field, got[field])
 		}
 	}
+}
+
+func newCatalog(t *testing.T) *agent.Catalog {
+	reg := storage.NewRegistry()
+	commands := agent.Define(reg)
+	tenants := tenancy.Define(reg)
+	store := mem.New(mem.Options{Registry: reg})
+	t.Cleanup(store.Close)
+
+	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
+	t.Cleanup(directory.Close)
+	if _, _, err := directory.EnsureTenant(t.Context(), tenancy.TenantCreate{ID: "tnt_a"}); err != nil {
+		t.Fatal(err)
+	}
+
+	return agent.New(agent.Options{Store: store, Commands: commands, CheckTool: func(*agent.Tool) error { return nil }})
 }
 
 func toolFields(t *testing.T, tool *agent.Tool) (fields map[string]json.RawMessage) {

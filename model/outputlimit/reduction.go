@@ -6,7 +6,7 @@ package outputlimit
 import (
 	"cmp"
 
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // ReasonDiscarded is details.reason in the error for an answer that has reached a reduced limit.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/model/ratelimit"
 )
 
 // Ticket is a call's place in the queue, and then its permission. It must be ended with Done.
