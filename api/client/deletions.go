@@ -30,7 +30,7 @@ type RunDeletion struct {
 	RunIDs      []string  `json:"run_ids,omitempty"`
 	Buyer       string    `json:"buyer,omitempty"`
 	RequestedAt time.Time `json:"requested_at,omitzero"`
-	// Remaining is nil in lists, and once the status is deleted or refused.
+	// Remaining is nil in lists, and once the status is deleted or refused, unless there are later runs.
 	Remaining *DeletionRemaining `json:"remaining,omitempty"`
 	Peers     []DeletionPeer     `json:"peers"`
 }
@@ -48,6 +48,8 @@ type DeletionRemaining struct {
 	// the tenant's own, with the same id.
 	LaterRuns    int `json:"later_runs"`
 	NamesakeRuns int `json:"namesake_runs"`
+	// OtherUsersRuns are those of Runs that other users have created, such as turns of a shared conversation.
+	OtherUsersRuns int `json:"other_users_runs"`
 }
 
 // DeletionPeer is the outcome of a RunDeletion at an organisation that was sent the data.

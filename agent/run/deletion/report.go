@@ -36,6 +36,7 @@ type Remaining struct {
 	Responses     int      `json:"responses"`
 	LaterRuns     int      `json:"later_runs"`
 	NamesakeRuns  int      `json:"namesake_runs"`
+	OthersRuns    int      `json:"other_users_runs"`
 }
 
 // Peer is the outcome at one organisation, or at one seller in this cluster.
@@ -67,8 +68,14 @@ func (p *plan) report(r storage.Reader) ([]Report, error) {
 			if err != nil {
 				return nil, err
 			}
+		} else if p.later > 0 {
+			one.Remaining = &Remaining{RunIDs: []string{}, LaterRuns: p.later}
 		}
 		reports = append(reports, one)
+	}
+
+	for _, q := range p.unsettled {
+		reports = append(reports, q.report(q.Asks))
 	}
 
 	if p.next == nil {
@@ -119,6 +126,8 @@ func (s *survey) report(r storage.Reader) (Report, error) {
 		left.RunIDs = append(left.RunIDs, one.RunID)
 	}
 
+	left.OthersRuns = s.countOthersRuns()
+
 	var fileIDs []string
 	for _, t := range s.all() {
 		fileIDs = append(fileIDs, t.FileIDs...)
@@ -137,6 +146,24 @@ func (s *survey) report(r storage.Reader) (Report, error) {
 	report := s.q.report(asks)
 	report.Remaining = left
 	return report, nil
+}
+
+// countOthersRuns counts the covered runs of other users than the request's. They share a conversation
+// with one of its runs.
+func (s *survey) countOthersRuns() (count int) {
+	own := []string{"", s.q.Subject}
+	for _, runID := range s.q.RunIDs {
+		if s.covers(runID) {
+			own = append(own, s.read[runID].tombstone.User)
+		}
+	}
+
+	for _, one := range s.runs {
+		if !slices.Contains(own, one.tombstone.User) {
+			count++
+		}
+	}
+	return count
 }
 
 // ListOpen returns one page of a tenant's requests that have not ended, without Report.Remaining.

@@ -153,6 +153,10 @@ type plan struct {
 	known []*request
 	// next is set if the order calls for a new request.
 	next *survey
+	// unsettled are the subject's other requests whose data a peer may still have.
+	unsettled []*request
+	// later counts the runs that are newer than a request which waits only for peers.
+	later int
 }
 
 // Delete decides about a buyer's waiting requests, or makes a new request, and returns the requests
@@ -181,7 +185,11 @@ func (s *Service) Delete(ctx context.Context, by tenancy.Actor, o Order) (report
 	}
 
 	err = s.o.Store.View(ctx, storage.Read{MinIndex: index}, func(r storage.Snapshot) (err error) {
-		var done plan
+		done := plan{unsettled: p.unsettled, later: p.later}
+		if p.next != nil {
+			done.unsettled = unsettled(slices.Concat(p.unsettled, p.known))
+		}
+
 		if done.known, err = readAll(r, refs); err == nil {
 			reports, err = done.report(r)
 		}
@@ -355,12 +363,17 @@ func (s *Service) planOwn(r storage.Reader, q *request) (p plan, err error) {
 	isNew := true
 	if len(earlier) > 0 {
 		p.known = earlier[len(earlier)-1:]
+		p.unsettled = unsettled(earlier[:len(earlier)-1])
 		isNew, err = s.supersedes(r, covered, p.known[0])
 	} else if !q.OfUser && covered.isEmpty() {
 		err = s.requireArchive(r)
 	}
-	if err != nil || !isNew {
+	if err != nil {
 		return p, err
+	}
+	if !isNew {
+		p.later = len(covered.runs)
+		return p, nil
 	}
 
 	named := len(covered.linked)
@@ -375,6 +388,17 @@ func (s *Service) planOwn(r storage.Reader, q *request) (p plan, err error) {
 
 	p.next = covered
 	return p, nil
+}
+
+// unsettled returns the newest of the requests that a peer has not carried out. A later request doesn't
+// ask that peer again, and must not hide its answer.
+func unsettled(all []*request) []*request {
+	const maxShown = 20
+
+	kept := slices.DeleteFunc(slices.Clone(all), func(q *request) bool {
+		return !slices.ContainsFunc(q.Asks, func(a Ask) bool { return a.Status != Deleted })
+	})
+	return kept[max(len(kept)-maxShown, 0):]
 }
 
 // requireArchive refuses an order for a run that the store doesn't know, unless the archive may have its rows.

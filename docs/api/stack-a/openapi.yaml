@@ -8736,7 +8736,7 @@ components:
     DeletionRemaining:
       type: object
       description: What a request has yet to delete in this tenant.
-      required: [runs, run_ids, conversations, files, memory_values, responses, later_runs, namesake_runs]
+      required: [runs, run_ids, conversations, files, memory_values, responses, later_runs, namesake_runs, other_users_runs]
       properties:
         runs: {type: integer}
         run_ids: {type: array, items: {type: string}, description: Those of the first 100 runs.}
@@ -8746,6 +8746,7 @@ components:
         responses: {type: integer}
         later_runs: {type: integer, description: "The user's runs that stay, because they are newer than the request."}
         namesake_runs: {type: integer, description: "The runs that stay, because their user has the same id but another buyer."}
+        other_users_runs: {type: integer, description: "Those of `runs` that belong to other users, such as turns of a shared conversation."}
     DeletionPeer:
       type: object
       required: [organization, status]

@@ -82,6 +82,21 @@ func TestRunDeletion_Resumes(t *testing.T) {
 	})
 }
 
+// The plan says that another user's turn goes with a shared conversation.
+func TestRunDeletion_SharedConversation(t *testing.T) {
+	inAged(t, func(a *aged) {
+		for _, userID := range []string{claimant, neighbour} {
+			request := userRequest(userID, "/say done")
+			request.Conversation = &client.Conversation{ID: "cnv_shared"}
+			a.create(a.admin, plainAgent, request)
+		}
+
+		if got := a.awaitOutcomes(a.admin, ofClaimant, "planned").Remaining; got.Runs != 2 || got.OtherUsersRuns != 1 {
+			t.Errorf("got the plan %+v, want 2 runs, of which 1 is another user's", got)
+		}
+	})
+}
+
 // The file of an expired run without a user is found by the run's id.
 func TestRunDeletion_ExpiredRun(t *testing.T) {
 	inAged(t, func(a *aged) {

@@ -152,6 +152,31 @@ func TestRunDeletion_OneForwardedRun(t *testing.T) {
 	})
 }
 
+// A user's later request hides neither a peer's refusal, nor the runs that an open request leaves.
+func TestRunDeletion_SecondRequest(t *testing.T) {
+	inClaims(t, 1, false, func(c *claims) {
+		c.runAs(c.admin, agentOf(1), claimant, "/say first")
+		c.carryOut(c.admin, ofClaimant, waitingAtBroker)
+		c.runAs(c.admin, agentOf(0), claimant, "/say second")
+
+		confirmed := client.DeletionOrder{UserID: claimant, Confirm: true}
+		if got := c.order(c.admin, confirmed); len(got) != 1 || got[0].Remaining == nil || got[0].Remaining.LaterRuns != 1 {
+			t.Errorf("got %s, want the open request with one later run", toJSON(got))
+		}
+
+		c.wait(time.Minute)
+		c.order(c.broker.admin, client.DeletionOrder{Buyer: "acme", Refusal: "legal hold", Confirm: true})
+		c.awaitOutcomes(c.admin, ofClaimant, "deleted, globex: refused")
+
+		for _, o := range []client.DeletionOrder{confirmed, ofClaimant} {
+			if got := c.order(c.admin, o); len(got) != 2 || outcomesOf(got[1]) != "deleted, globex: refused" {
+				t.Errorf("got %s, want the second request and the refusal of the first", toJSON(got))
+			}
+			c.wait(time.Minute)
+		}
+	})
+}
+
 // A replay at the seller, while the request waits there, doesn't take the memory of a user who has returned.
 func TestRunDeletion_ReturnedUser(t *testing.T) {
 	inClaims(t, 1, false, func(c *claims) {

@@ -97,8 +97,11 @@ func deletionRows(t *cli.Table, d *client.RunDeletion) {
 		if left.Runs > 0 {
 			t.Row("runs", strings.Join(left.RunIDs, ", "))
 		}
+		if left.OtherUsersRuns > 0 {
+			t.Row("warning", fmt.Sprintf("runs of other users that go with a shared conversation: %d", left.OtherUsersRuns))
+		}
 		if left.LaterRuns > 0 {
-			t.Row("not covered", fmt.Sprintf("runs that are newer than the request: %d", left.LaterRuns))
+			t.Row("not covered", fmt.Sprintf("runs that are newer than the request: %d; delete them by their ids", left.LaterRuns))
 		}
 		if left.NamesakeRuns > 0 {
 			t.Row("not covered", fmt.Sprintf("runs of other users with this id: %d; see --buyer", left.NamesakeRuns))
