@@ -22,7 +22,7 @@ func TestGrammar_verbs(t *testing.T) {
 		"admin": all, "backup": all, "cluster postgres": all, "completion": all, "node": all,
 		"cluster": "list get delete",
 		// Nodes write these, and retention deletes them.
-		"calls": "put delete", "peers": "put delete", "receipts": "put delete", "runs": "delete",
+		"calls": "put delete", "peers": "put delete", "receipts": "put delete",
 		"audit":         "get put delete",  // a log, which is read in ranges
 		"conversations": "put",             // the first run creates one
 		"cluster token": "list get delete", // it is shown once, and expires

@@ -115,6 +115,11 @@ func (w *world) work(t *testing.T) {
 	}
 	w.serve = func(t *testing.T) { w.stock = starter.Launch(t, "", nil, argv) }
 	w.serve(t)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the output of the tool worker:\n%s", w.stock.Output())
+		}
+	})
 }
 
 // check reads all journals of both organisations, and looks for effects that happened twice or never.

@@ -1,6 +1,9 @@
 package request
 
 import (
+	"context"
+	"weak"
+
 	"github.com/nexixai/agentos/internal/turns"
 	"github.com/nexixai/agentos/model"
 )
@@ -10,13 +13,14 @@ const longRedaction = 512
 
 // redactionLoad implements model.RedactionLoad for a request.
 type redactionLoad struct {
-	c    *Call
+	// call is weak, because stopped timers keep the context for a while, and would keep the prompt too.
+	call weak.Pointer[Call]
 	turn *turns.Turn
 }
 
 // CountRedaction makes the matches that a ruleset finds in the authenticated request count towards the pools.
 func (c *Call) CountRedaction() {
-	c.Request = c.Request.WithContext(model.WithRedactionLoad(c.Context(), &redactionLoad{c: c}))
+	c.Request = c.Request.WithContext(model.WithRedactionLoad(c.Context(), &redactionLoad{call: weak.Make(c)}))
 }
 
 // Hold implements model.RedactionLoad.
@@ -25,16 +29,21 @@ func (l *redactionLoad) Hold(matches int) error {
 		return err
 	}
 
+	c := l.call.Value()
+	if c == nil {
+		return context.Canceled
+	}
+
 	if matches >= longRedaction {
 		if l.turn == nil {
-			_, l.turn = l.c.node.Turns.Begin(l.c.Context(), l.c.bodySender())
+			_, l.turn = c.node.Turns.Begin(c.Context(), c.bodySender())
 		}
 		l.turn.Take()
 	}
-	if err := l.c.Context().Err(); err != nil {
+	if err := c.Context().Err(); err != nil {
 		return err
 	}
-	return l.c.HoldTotal(int64(matches) * model.MatchBytes)
+	return c.HoldTotal(int64(matches) * model.MatchBytes)
 }
 
 // Done implements model.RedactionLoad.
