@@ -72,3 +72,20 @@ func TestToolsServe_defined(t *testing.T) {
 		t.Errorf("a program that isn't there: code %d\n%s", code, voice)
 	}
 }
+
+// A worker whose node fails while the worker starts goes on with the next node.
+func TestToolsServe_nodeFailsAtStart(t *testing.T) {
+	fallback := fixedNode(map[string]string{
+		"GET /v1/tools/tool.stock": `{"tool":` + stock + `}`,
+		"POST /v1/tools:fetch":     `{"error":{"code":"forbidden","message":"No."}}`,
+	})
+	defer fallback.Close()
+
+	failing := map[string]string{
+		"PUT /v1/tools/tool.stock": `{"error":{"code":"dependency_unavailable","message":"Stopping.","retryable":true}}`,
+	}
+	_, voice, _ := told(t, failing, "tools", "serve", "--queue", "stock", "--command", "cat", "--fallback-url", fallback.URL)
+	if !strings.Contains(voice, "serving tool.stock") {
+		t.Errorf("got no start at the second node:\n%s", voice)
+	}
+}

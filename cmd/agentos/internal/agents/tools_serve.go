@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os/exec"
 	"slices"
 	"strings"
@@ -132,10 +134,7 @@ func serveTools(a *cli.App, cmd *cobra.Command, f serveFlags) error {
 		return err
 	}
 	defer done()
-	c, err := answering(ctx, a, nodes, f.tool)
-	if err != nil {
-		return err
-	}
+	var offers []client.ToolOffer
 	o := worker.Options{Nodes: nodes, Queue: f.queue, Parallel: f.parallel, Report: func(e worker.Event) { reportWork(a, e) }}
 	if f.command != "" {
 		words, err := program.Words(f.command)
@@ -150,33 +149,49 @@ func serveTools(a *cli.App, cmd *cobra.Command, f serveFlags) error {
 		}
 		defer s.Close()
 		o.Sessions, o.Offers = s, s.Offers
-		offers, _ := s.Offers() // the definition of the tool refers to them
-		if _, err := c.FetchCalls(ctx, client.Fetch{WorkerID: "wrk_offers", Queue: f.queue, Offers: offers}); err != nil {
-			return err
-		}
+		offers, _ = s.Offers()
 	}
-	if err := defineServed(ctx, a, c, &f, t); err != nil {
+
+	err = atAnyNode(ctx, a, nodes, func(c *client.Client) error {
+		if o.Offers != nil { // the definition of the tool refers to them
+			if _, err := c.FetchCalls(ctx, client.Fetch{WorkerID: "wrk_offers", Queue: f.queue, Offers: offers}); err != nil {
+				return err
+			}
+		}
+		return defineServed(ctx, a, c, &f, t)
+	})
+	if err != nil {
 		return err
 	}
 	return worker.Serve(ctx, o)
 }
 
-// answering returns the first node that answers. A worker may be started before the cluster, or while it restarts.
-func answering(ctx context.Context, a *cli.App, nodes []*client.Client, toolID string) (*client.Client, error) {
+// atAnyNode calls do with one node after another, until one has answered. A worker may be started before
+// the cluster, or while it restarts.
+func atAnyNode(ctx context.Context, a *cli.App, nodes []*client.Client, do func(*client.Client) error) error {
 	for end := time.Now().Add(client.DefaultPatience); ; {
 		var err error
 		for _, c := range nodes {
-			_, err = c.GetTool(ctx, toolID)
-			if e, ok := errors.AsType[*client.Error](err); err == nil || ok && !e.Retryable() {
-				return c, nil
+			if err = do(c); !isUnavailable(err) {
+				return err
 			}
 		}
 		if ctx.Err() != nil || time.Now().After(end) {
-			return nil, err
+			return err
 		}
 		a.Say("%s; retrying", a.DescribeError(err))
 		retry.Wait(ctx, nil, time.Second)
 	}
+}
+
+// isUnavailable reports whether err says that a node can't be reached, or can't answer yet.
+func isUnavailable(err error) bool {
+	if refusal, ok := errors.AsType[*client.Error](err); ok {
+		return refusal.Retryable()
+	}
+
+	_, unreachable := errors.AsType[net.Error](err)
+	return unreachable || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // startServer starts the MCP server of --mcp, or connects to that of --mcp-url.
