@@ -293,9 +293,16 @@ func TestBilling_EarlyLine(t *testing.T) {
 	m.seller.Want(t, 200, "POST", "/v1/runs/"+runID+":cancel", nil)
 	c.proxy.Heal()
 	signedLine(t, other.buyer, other.order(t, "completed", "hi"), "agreed", quarter)
-	for _, n := range []*harness.Node{c.globex.Nodes[0], c.acme.Nodes[0]} {
-		n.ShiftLedgerClock(t, 7*24*time.Hour+2*time.Hour)
+
+	// The buyer asks only once a day, so the seller must have signed the line by then.
+	const week = 7*24*time.Hour + 2*time.Hour
+	c.globex.Nodes[0].ShiftLedgerClock(t, week)
+	isSigned := func() bool { return m.seller.Do(t, "GET", "/v1/runs/"+runID+"/receipt", nil).At("signatures.0") != nil }
+	if !harness.Poll(bound, 50*time.Millisecond, isSigned) {
+		t.Fatal("the seller has not signed the line")
 	}
+	c.acme.Nodes[0].ShiftLedgerClock(t, week)
+
 	await(t, m.buyer.Client, runID, status("failed"))
 	signedLine(t, m.buyer, runID, "void", 0)
 	signedLine(t, other.buyer, other.order(t, "completed", "hi"), "agreed", quarter)

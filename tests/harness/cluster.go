@@ -3,6 +3,7 @@ package harness
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/nexixai/agentos/tests/ports"
 )
@@ -185,6 +188,21 @@ func (n *Node) Kill(tb testing.TB) {
 
 // Signal sends sig to the node's process.
 func (n *Node) Signal(tb testing.TB, sig syscall.Signal) { n.process.Signal(tb, sig) }
+
+// Freeze sends SIGSTOP, and waits until all threads of the node have stopped. Until then, the node may
+// still begin to read a request.
+func (n *Node) Freeze(tb testing.TB) {
+	tb.Helper()
+	n.Signal(tb, syscall.SIGSTOP)
+
+	var err error = unix.EINTR
+	for errors.Is(err, unix.EINTR) {
+		err = unix.Waitid(unix.P_PID, n.process.Pid(), new(unix.Siginfo), unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)
+	}
+	if err != nil {
+		tb.Fatalf("wait for %s to stop: %v", n.Name, err)
+	}
+}
 
 // Stop terminates the node's process with SIGTERM and returns its exit code.
 func (n *Node) Stop(tb testing.TB) int {

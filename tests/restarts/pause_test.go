@@ -45,7 +45,7 @@ func TestPause_OutlastsTimeouts(t *testing.T) {
 	quick := acme.begin(t, 0, "agt_quick", payment)
 	hasty := acme.begin(t, 0, clerk, payment, fmt.Sprintf(`"run_options":{"timeout_ms":%d}`, shortTimeout.Milliseconds()))
 
-	acme.Nodes[0].Signal(t, syscall.SIGSTOP)
+	acme.Nodes[0].Freeze(t)
 	quick.hold.release()
 	hasty.hold.release()
 
