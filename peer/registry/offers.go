@@ -136,7 +136,17 @@ func (o *Offer) GrantedBy(p *Peering) bool {
 // GetOffer returns the offer of an agent under the grant g of a peering, or nil if there is none.
 func GetOffer(r storage.Reader, peeringID string, g *Grant, agentID string) (*Offer, error) {
 	o := Offer{TenantID: g.LocalTenantID, AgentID: agentID, PeeringID: peeringID, PartnerTenantID: g.TenantID}
-	return jsonkv.Find[Offer](r, o.key())
+	key := o.key()
+
+	raw, err := r.Get(key)
+	if raw == nil || err != nil {
+		return nil, err
+	}
+	offer, err := jsonkv.DecodeRecent[Offer](key, raw) // each sold run reads it several times
+	if err != nil {
+		return nil, err
+	}
+	return offer, nil
 }
 
 // ListOffers returns the offers of a peering, or of all if peeringID is "", ordered by Position.

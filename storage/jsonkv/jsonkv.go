@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -29,10 +30,18 @@ func Decodings() int64 { return decodings.Load() }
 // Decode decodes a record that was read from key into v.
 func Decode(key string, raw []byte, v any) error {
 	decodings.Add(1)
-	if err := json.Unmarshal(raw, v); err != nil {
+	if err := unmarshal(raw, v); err != nil {
 		return fmt.Errorf("failed to decode record %s: %w", key, err)
 	}
 	return nil
+}
+
+// unmarshal reads raw once. json.Unmarshal would read it twice, and a third time for a v that decodes itself.
+func unmarshal(raw []byte, v any) error {
+	if own, ok := v.(json.Unmarshaler); ok {
+		return own.UnmarshalJSON(raw)
+	}
+	return strictjson.Unmarshal(raw, v)
 }
 
 // Find returns the record at key, or nil if there is none.
