@@ -17,7 +17,7 @@ import (
 
 // stepInterval is the least time between two writes of withheld steps. The origin commits each write, so a
 // short run then costs it one commit.
-const stepInterval = 250 * time.Millisecond
+const stepInterval = 500 * time.Millisecond
 
 // sender returns the calling peer as package forward's type.
 func (h Handler) sender() *forward.Caller {
