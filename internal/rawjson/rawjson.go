@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -89,4 +90,14 @@ func Object(members []Member) json.RawMessage {
 		b = append(append(append(b, Quote(m.Name)...), ':'), m.Value...)
 	}
 	return append(b, '}')
+}
+
+// MarshalAfter is Marshal for an object whose first member is encoded already. It doesn't read value, which
+// must be compact JSON. rest must be encoded as an object with other members.
+func MarshalAfter(name string, value []byte, rest any) ([]byte, error) {
+	others, err := Marshal(rest)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat([]byte("{"), Quote(name), []byte(":"), value, []byte(","), others[1:]), nil
 }

@@ -51,3 +51,11 @@ func TestCountValues(t *testing.T) {
 		}
 	}
 }
+
+func TestMarshalAfter(t *testing.T) {
+	rest := struct{ Next string }{"<b>"}
+	got, err := rawjson.MarshalAfter("first", []byte(`{"a":[1]}`), rest)
+	if want := `{"first":{"a":[1]},"Next":"<b>"}`; err != nil || string(got) != want {
+		t.Errorf("got %s and %v, want %s", got, err, want)
+	}
+}

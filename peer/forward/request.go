@@ -2,10 +2,12 @@ package forward
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
@@ -58,8 +60,8 @@ func (r *relay) request(peer *registry.Peer, c *content) ([]byte, error) {
 	}
 
 	now := time.Now()
-	return storage.Encode(map[string]Request{"forward": {
-		Selector: run.Selector{StackID: peer.StackID}, Run: c.run, Traceparent: it.Traceparent,
+	forward, err := rawjson.MarshalAfter("run_request", c.run, Request{
+		Selector: run.Selector{StackID: peer.StackID}, Traceparent: it.Traceparent,
 		Origin: &Sender{
 			ClusterID: r.f.o.ClusterID, StackID: r.f.o.StackID, TenantID: it.TenantID, RunID: it.RunID, Attempt: it.Attempt,
 			RemainingMS: max(it.Deadline.Sub(now).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
@@ -80,5 +82,6 @@ func (r *relay) request(peer *registry.Peer, c *content) ([]byte, error) {
 			FirstOrigin:     it.Brokering.FirstOrigin,
 			SeparateMemory:  it.Brokering.SeparateMemory,
 		},
-	}})
+	})
+	return slices.Concat([]byte(`{"forward":`), forward, []byte("}")), err
 }

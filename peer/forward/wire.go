@@ -23,7 +23,7 @@ const (
 // Request is the body of runs:forward, inside "forward".
 type Request struct {
 	Selector    run.Selector    `json:"target_selector"`
-	Run         json.RawMessage `json:"run_request"`
+	Run         json.RawMessage `json:"run_request,omitempty"`
 	Traceparent string          `json:"traceparent,omitempty"`
 	// Origin is set if a node sends the request, and nil if a principal does.
 	Origin *Sender `json:"origin,omitempty"`

@@ -161,7 +161,7 @@ func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *run.RunO
 		Wait:   binds(run.GivenWait, options.MaxWaitMS, asked.Options.MaxWaitMS, own.MaxWaitMS),
 		Tokens: ad.counter.Limit[allowance.Tokens] != allowance.Unlimited && ad.counter.Source[allowance.Tokens] == allowance.ByRequest,
 		Cost:   ad.Sale.Source == allowance.ByRequest,
-		Schema: !fixedSchema && state.JSONMember(state.JSONMember(asked.Record, "request"), "output_schema") != nil,
+		Schema: !fixedSchema && hasOutputSchema(asked.Record),
 
 		Approvals: in.MayApprove, Streamed: in.Offer != nil && in.Offer.Stream,
 	}, err

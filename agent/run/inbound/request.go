@@ -1,6 +1,7 @@
 package inbound
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 
@@ -64,7 +65,7 @@ func (c *Commands) applyRules(r storage.Reader, in *Inbound, o *run.RunOptions) 
 	}
 
 	if in.Offer != nil && in.Offer.Stream { // an answer that breaks a schema is withheld, which is known only at its end
-		in.Offer.Stream = len(own.OutputSchema) == 0 && state.JSONMember(state.JSONMember(a.Record, "request"), "output_schema") == nil
+		in.Offer.Stream = len(own.OutputSchema) == 0 && !hasOutputSchema(a.Record)
 	}
 	if in.Offer != nil && len(own.OutputSchema) == 0 { // the buyer alone chooses the schema, and pays if it can't be met
 		in.Offer.FixedSchema = false
@@ -115,4 +116,10 @@ func (in *Inbound) checkSchema(r storage.Reader, sold *agent.Agent) error {
 		in.schemas = &agent.Schemas{Input: sold.InputSchema, Output: sold.OutputSchema}
 	}
 	return err
+}
+
+// hasOutputSchema reports whether the request in an encoded record has one. Most records needn't be parsed for that.
+func hasOutputSchema(record []byte) bool {
+	const member = "output_schema"
+	return bytes.Contains(record, []byte(member)) && state.JSONMember(state.JSONMember(record, "request"), member) != nil
 }

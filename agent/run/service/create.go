@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -156,18 +157,31 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		Chain: meta.HopChain(), Author: meta.Author, Replay: meta.Replay, TriggerID: meta.TriggerID,
 		BacklogExempt: meta.BacklogExempt, Person: meta.Person, Call: req.Call,
 	}
-	body := *req
-	body.IdempotencyKey = ""
-	if rec.Request, err = storage.Encode(&body); err == nil {
-		args.Record, err = storage.Encode(&rec)
-	}
-	if err != nil {
+	if err := args.encode(&rec, req); err != nil {
 		return nil, fmt.Errorf("run: failed to encode record: %w", err)
 	}
-
-	args.request = rec.Request
-	args.InputHash = repeat.InputHash(agentID, rec.Request)
 	return args, nil
+}
+
+// encode sets Record and InputHash. The input may be long, so it is encoded once and never parsed.
+func (a *CreateArgs) encode(rec *state.Record, req *run.Request) error {
+	input, err := storage.Encode(&req.Input)
+	if err != nil {
+		return err
+	}
+	a.InputHash = repeat.InputHash(a.AgentID, input)
+
+	rest := struct {
+		run.Request
+		Input *run.Input `json:"input,omitempty"` // hides that of Request
+	}{Request: *req}
+	rest.IdempotencyKey = ""
+	if a.request, err = rawjson.MarshalAfter("input", input, &rest); err != nil {
+		return err
+	}
+
+	a.Record, err = rawjson.MarshalAfter("request", a.request, rec)
+	return err
 }
 
 // newRun returns a run that has just been created.

@@ -9,9 +9,9 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// InputHash identifies an agent and the input of an encoded request.
-func InputHash(agentID string, request []byte) string {
-	return run.Hash(agentID, string(state.JSONMember(request, "input")))[:32]
+// InputHash identifies an agent and an encoded input.
+func InputHash(agentID string, input []byte) string {
+	return run.Hash(agentID, string(input))[:32]
 }
 
 // InputIndex is the key of a list of runs with one InputHash. It has those runs of events that a repeated
@@ -49,7 +49,8 @@ func LeaveInputIndex(tx storage.Tx, st *state.State) error {
 		return err
 	}
 
-	index := InputIndexOf(st.TenantID, InputHash(st.AgentID, state.JSONMember(record, "request")))
+	input := state.JSONMember(state.JSONMember(record, "request"), "input")
+	index := InputIndexOf(st.TenantID, InputHash(st.AgentID, input))
 	runIDs, err := index.Read(tx)
 	if at := slices.Index(runIDs, st.RunID); at >= 0 {
 		index.Write(tx, slices.Delete(runIDs, at, at+1))

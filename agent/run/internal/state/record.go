@@ -18,7 +18,7 @@ type Record struct {
 	DeadlineMS    int64           `json:"deadline_ms,omitempty"`
 	Options       *run.RunOptions `json:"options,omitempty"`
 	AgentID       string          `json:"agent_id"`
-	Request       json.RawMessage `json:"request"`
+	Request       json.RawMessage `json:"request,omitempty"`
 	Auth          tenancy.Auth    `json:"auth"`
 	HomeTenantID  string          `json:"home_tenant_id,omitempty"`
 	Traceparent   string          `json:"traceparent"` // its span is the run's
