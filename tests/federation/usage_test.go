@@ -49,12 +49,14 @@ func usageByOrganization(t *testing.T, c *couple) {
 	}
 }
 
-// toolByFlags checks that "tools add --agent" stores what its flags say.
+// toolByFlags checks that "tools add --agent" stores what its flags say. The order of the steps matters,
+// because the command keeps the settings that it doesn't name.
 func toolByFlags(t *testing.T, c *couple) {
-	for flags, want := range map[string]string{
-		"--files": `"config":{"agent_id":"agt_parts","files":true}`,
-		"--no-files --history --organization globex": `"config":{"agent_id":"agt_parts","history":true,"organization":"globex"}`,
+	for _, step := range []struct{ flags, want string }{
+		{"--files", `"config":{"agent_id":"agt_parts","files":true}`},
+		{"--no-files --history --organization globex", `"config":{"agent_id":"agt_parts","history":true,"organization":"globex"}`},
 	} {
+		flags, want := step.flags, step.want
 		out := cli(t, c.acme, append([]string{"tools", "add", "parts", "--key-file", keyFileOf(t, c.here), "--agent", "agt_parts"}, strings.Fields(flags)...)...)
 		if got := c.here.Do(t, "GET", "/v1/tools/tool.parts", nil); !strings.Contains(string(got.Body), want) {
 			t.Errorf("with %q the tool is %s, want %s\n%s", flags, got.Body, want, out.Stderr)
