@@ -173,9 +173,18 @@ func TestRunDeletion_Everywhere(t *testing.T) {
 	deleteUser(t, buyer.tenant.Client, "claimant-7")
 	awaitDeletion(t, buyer.tenant.Client, "claimant-7", "deleted", "deleted")
 
+	// The audit log is never rewritten, and its record of the buyer's own memory.put names the user.
+	const namesUser = "memory.put\tmemory/kv.user.claimant-7/"
+	awaitCount(t, "audit rows that name the user", rows("audit WHERE resource = 'memory/kv.user.claimant-7/note'"), 1)
+
 	dump := []byte(db.Command(t, "pg_dump", "-h", "127.0.0.1", "-p", fmt.Sprint(db.Port), "-U", "agentos", db.Database))
-	if harness.HasMarker(dump, gone) || strings.Contains(string(dump), "claimant-7") || !harness.HasMarker(dump, kept) {
-		t.Error("PostgreSQL: want only the other user's marker and name")
+	if harness.HasMarker(dump, gone) || !harness.HasMarker(dump, kept) {
+		t.Error("PostgreSQL: want only the other user's marker")
+	}
+	for row := range strings.Lines(string(dump)) {
+		if strings.Contains(row, "claimant-7") && !strings.Contains(row, namesUser) {
+			t.Errorf("PostgreSQL: got the deleted user's name in %s", row)
+		}
 	}
 	for _, table := range []string{"runs", "run_content", "run_owners"} {
 		awaitCount(t, "rows in "+table, rows(table), copies)
