@@ -250,16 +250,10 @@ func (n *Node) handleCommands(ctx context.Context, batch []byte) []byte {
 
 // transferLeadership transfers leadership to another voter before the node stops, so that the cluster needn't detect the loss first.
 func (n *Node) transferLeadership(ctx context.Context) error {
-	if n.w.store.Status().Role != storage.Leader {
-		return nil
-	}
-	others := slices.ContainsFunc(n.w.replica.Configuration(), func(s replica.Server) bool { return s.Voter && s.ID != n.dir.id.ServerID })
-	if !others {
-		return nil
-	}
 	ctx, cancel := leaveContext(ctx)
 	defer cancel()
-	if err := n.w.replica.Transfer(ctx, ""); err != nil {
+
+	if err := n.w.replica.StepDown(ctx); err != nil {
 		n.log.Warn("failed to transfer leadership; other members will elect a leader", zap.Error(err))
 	}
 	return nil

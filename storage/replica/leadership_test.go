@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
@@ -127,6 +129,44 @@ func TestCluster_TransferUnchecked(t *testing.T) {
 		})
 		c.mend()
 		c.mustAgree(t)
+	})
+}
+
+// A leader that stops hands over even if its successor's sync takes longer than raft allows for a transfer.
+// Requirements: N5.
+func TestCluster_StepDownToSlowDisk(t *testing.T) {
+	onlySimulate(t, func(t *testing.T) {
+		reg := storage.NewRegistry()
+		counter(reg)
+
+		disks := map[string]*slowFS{}
+		c := mustCluster(t, 3, reg, func(_ int, o *replica.Options) {
+			disk := newSlowFS()
+			disk.FS = vfs.NewMem()
+			disks[o.ServerID] = disk
+
+			o.Dir, o.FS = "node", disk
+			o.Fast = false
+		})
+		<-time.After(2 * time.Second)
+
+		leader, others := c.leader(t)
+		for _, follower := range others {
+			disks[follower.id].by.Store(int64(1200 * time.Millisecond))
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		if err := leader.store.StepDown(ctx); err != nil {
+			t.Errorf("got %v, want a transfer", err)
+		}
+		if leader.store.Status().Role == storage.Leader {
+			t.Error("the member still leads")
+		}
+
+		for _, disk := range disks {
+			disk.by.Store(0)
+		}
 	})
 }
 

@@ -82,6 +82,25 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 	return s.change(ctx, func() raft.Future { return s.raft.LeadershipTransferToServer(to.ID, to.Address) })
 }
 
+// StepDown hands leadership to another voter, if this member leads and there is one. Raft gives a
+// transfer only one election timeout, which a successor's slow sync can use up. So StepDown tries
+// until the member no longer leads. If ctx ends first, StepDown returns the last attempt's error.
+func (s *Store) StepDown(ctx context.Context) error {
+	attempt := func() error {
+		if s.Status().Role != storage.Leader || s.soleVoter() {
+			return nil
+		}
+		return s.Transfer(ctx, "")
+	}
+	unlessClosed := func(err error) error {
+		if errors.Is(err, storage.ErrClosed) {
+			return err
+		}
+		return nil
+	}
+	return retry.Do(ctx, attempt, unlessClosed)
+}
+
 // change runs one membership change and waits for it. Changes are serialized: raft does not accept one until the previous one
 // is committed.
 func (s *Store) change(ctx context.Context, begin func() raft.Future) error {
