@@ -16,7 +16,9 @@ import (
 
 // Commands returns the top-level commands of this group.
 func Commands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{peeringCommand(a), peersCommand(a), offersCommand(a), grantsCommand(a), receiptsCommand(a)}
+	return []*cobra.Command{
+		peeringCommand(a), peersCommand(a), offersCommand(a), grantsCommand(a), routesCommand(a), receiptsCommand(a),
+	}
 }
 
 func peersCommand(a *cli.App) *cobra.Command {

@@ -24,7 +24,7 @@ import (
 func Commands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		runsCommand(a), callsCommand(a), filesCommand(a), conversationsCommand(a),
-		schedulesCommand(a), webhooksCommand(a), routesCommand(a),
+		schedulesCommand(a), webhooksCommand(a),
 	}
 }
 
@@ -121,7 +121,7 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 			t.Row("passed over", a.QualifyCommands(target.String()))
 		}
 		if ruleset := r.Placement.RedactedBy; ruleset != nil {
-			t.Row("sent", redactionExposure(*ruleset))
+			t.Row("sent", RedactionExposure(*ruleset))
 		}
 		if r.Placement.ForwardedFrom != "" {
 			t.Row("forwarded from", r.Placement.ForwardedFrom)
@@ -364,7 +364,7 @@ unless you give --all. JSON output includes both.`,
 			if strings.Contains(f.Partner, "/") && !strings.HasPrefix(f.Partner, id.LocalPeerings+"/") {
 				return cli.UsageError("--partner must be an organisation's name, without a tenant, or a customer's id")
 			}
-			f.Labels, err = labelFlags(labels)
+			f.Labels, err = LabelFlags(labels)
 			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From), cli.ParseTimeFlag("--until", until, &f.To))
 		},
 	})

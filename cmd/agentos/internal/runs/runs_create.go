@@ -19,7 +19,7 @@ import (
 // runFlags are the flags of runs create.
 type runFlags struct {
 	inputFlags
-	limits                   limitFlags
+	limits                   LimitFlags
 	agent, key, priority     string
 	conversation, ifBusy     string
 	session, user            string
@@ -28,7 +28,7 @@ type runFlags struct {
 	timeout, patience        time.Duration
 	maxWait                  optionalWait
 	maxSteps, parallel       int
-	maxHops                  optionalInt
+	maxHops                  OptionalInt
 	schema, definition       string
 	watch, dryRun            bool
 }
@@ -104,7 +104,7 @@ func (f *runFlags) addOptions(cmd *cobra.Command) {
 	flags.Var(&f.maxWait, "max-wait",
 		"how much longer it may take while it waits, at most 720h; by default 24h for people, unless --timeout is set")
 	flags.IntVar(&f.maxSteps, "max-steps", 0, "how many steps it may take")
-	f.limits.add(flags)
+	f.limits.Add(flags)
 }
 
 func (f *runFlags) checkOptions(cmd *cobra.Command) error {
@@ -127,9 +127,9 @@ func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 			MaxParallelCalls: f.parallel, Explicit: client.RunOptionFields{MaxWaitMS: f.maxWait.given},
 		}
 	}
-	if f.maxHops.value != nil {
+	if f.maxHops.Value != nil {
 		req.Options = cmp.Or(req.Options, new(client.RunOptions))
-		req.Options.MaxHops = f.maxHops.value
+		req.Options.MaxHops = f.maxHops.Value
 	}
 	req.Options = f.limits.apply(req.Options)
 	if f.schema != "" {
@@ -147,7 +147,7 @@ func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 		}
 	}
 	if len(f.labels) > 0 {
-		labels, err := labelFlags(f.labels)
+		labels, err := LabelFlags(f.labels)
 		if err != nil {
 			return req, err
 		}
@@ -282,10 +282,10 @@ func (f *runFlags) show(ctx context.Context, a *cli.App, c *cli.Conn, r *client.
 
 func printDryRun(a *cli.App, c *cli.Conn, d *client.DryRun) error {
 	return a.PrintResponse(c, func(t *cli.Table) {
-		t.Row("would run at", chosenName(cmp.Or(d.Decision.Target, "nowhere"), d.Candidates))
-		redactionRow(t, d.Candidates, d.Redact)
+		t.Row("would run at", ChosenName(cmp.Or(d.Decision.Target, "nowhere"), d.Candidates))
+		RedactionRow(t, d.Candidates, d.Redact)
 		if t.OnTerminal() {
-			groupRows(t, d.Candidates)
+			GroupRows(t, d.Candidates)
 			d.Candidates = nil
 		}
 		for _, candidate := range d.Candidates {

@@ -14,33 +14,34 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
-// limitFlags are the flags that limit what a run and all runs below it spend.
-type limitFlags struct {
-	maxCostUSD *float64
-	maxTokens  *int64
+// LimitFlags are the flags that limit what a run and all runs below it spend.
+type LimitFlags struct {
+	MaxCostUSD *float64
+	MaxTokens  *int64
 }
 
-func (f *limitFlags) add(flags *pflag.FlagSet) {
-	cli.DollarsFlag(flags, &f.maxCostUSD, "max-cost", "maximum cost of the run and its child runs, in `USD`")
+// Add declares the flags.
+func (f *LimitFlags) Add(flags *pflag.FlagSet) {
+	cli.DollarsFlag(flags, &f.MaxCostUSD, "max-cost", "maximum cost of the run and its child runs, in `USD`")
 	flags.Func("max-tokens", "maximum `number` of input and output tokens of the run and its child runs", func(text string) error {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || n < 0 {
 			return errors.New("must be a non-negative integer")
 		}
-		f.maxTokens = &n
+		f.MaxTokens = &n
 		return nil
 	})
 }
 
 // apply returns options, which may be nil, with the limits that were given.
-func (f *limitFlags) apply(options *client.RunOptions) *client.RunOptions {
-	if *f == (limitFlags{}) {
+func (f *LimitFlags) apply(options *client.RunOptions) *client.RunOptions {
+	if *f == (LimitFlags{}) {
 		return options
 	}
 	if options == nil {
 		options = new(client.RunOptions)
 	}
-	options.MaxCostUSD, options.MaxTokens = f.maxCostUSD, f.maxTokens
+	options.MaxCostUSD, options.MaxTokens = f.MaxCostUSD, f.MaxTokens
 	return options
 }
 
@@ -56,32 +57,32 @@ func limitTerms(o *client.RunOptions) string {
 	return strings.Join(parts, ", ")
 }
 
-// optionalInt is an integer flag for which 0 differs from not being set.
-type optionalInt struct{ value *int }
+// OptionalInt is an integer flag for which 0 differs from not being set.
+type OptionalInt struct{ Value *int }
 
 // String implements pflag.Value.
-func (o *optionalInt) String() string {
-	if o.value == nil {
+func (o *OptionalInt) String() string {
+	if o.Value == nil {
 		return ""
 	}
-	return strconv.Itoa(*o.value)
+	return strconv.Itoa(*o.Value)
 }
 
 // Set implements pflag.Value.
-func (o *optionalInt) Set(text string) error {
+func (o *OptionalInt) Set(text string) error {
 	n, err := strconv.Atoi(text)
 	if err != nil {
 		return errors.New("must be an integer")
 	}
-	o.value = &n
+	o.Value = &n
 	return nil
 }
 
 // Type implements pflag.Value.
-func (*optionalInt) Type() string { return "int" }
+func (*OptionalInt) Type() string { return "int" }
 
-// labelFlags parses KEY=VALUE pairs.
-func labelFlags(pairs []string) (map[string]string, error) {
+// LabelFlags parses KEY=VALUE pairs.
+func LabelFlags(pairs []string) (map[string]string, error) {
 	labels := map[string]string{}
 	for _, l := range pairs {
 		key, value, ok := strings.Cut(l, "=")

@@ -301,7 +301,7 @@ func detail(kind string, raw json.RawMessage) string {
 			text += ", by route " + p.RouteID
 		}
 		if p.RedactedBy != nil { // old events lack it
-			text += ", " + redactionExposure(*p.RedactedBy)
+			text += ", " + RedactionExposure(*p.RedactedBy)
 		}
 		if p.Moved {
 			text += "; the conversation has moved"

@@ -19,7 +19,7 @@ type scheduleFlags struct {
 	cron, timezone, overlap string
 	timeout, catchUp        time.Duration
 	labelValues             []string
-	limits                  limitFlags
+	limits                  LimitFlags
 	event                   eventFlags
 
 	// input and labels are what read makes of text and labelValues.
@@ -49,7 +49,7 @@ whose input is the text followed by the event. Only an administrator can change 
 	flags.StringVar(&f.text, "text", "", "input of each run; - reads standard input")
 	flags.StringArrayVar(&f.labelValues, "label", nil, "label of each run, KEY=VALUE; may be repeated")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long each run may take")
-	f.limits.add(flags)
+	f.limits.Add(flags)
 	f.event.add(flags)
 	flags.StringVar(&f.cron, "cron", "", "cron expression: minute, hour, day of the month, month, day of the week")
 	flags.StringVar(&f.timezone, "timezone", "", "time zone of the cron expression, such as Europe/Berlin; UTC by default")
@@ -77,7 +77,7 @@ whose input is the text followed by the event. Only an administrator can change 
 
 // read checks the flags, and reads the files that they name.
 func (f *scheduleFlags) read(a *cli.App, cmd *cobra.Command) (err error) {
-	if f.labels, err = labelFlags(edit.WithoutEmpty(f.labelValues)); err != nil {
+	if f.labels, err = LabelFlags(edit.WithoutEmpty(f.labelValues)); err != nil {
 		return err
 	}
 	f.input.Type = "text"
@@ -118,8 +118,8 @@ func (f *scheduleFlags) applyRequest(
 	labels := edit.Member[map[string]string](*request, "context.labels")
 	edit.SetMember(cmd, "label", request, "context.labels", addLabels(labels, f.labels, f.labelValues))
 	edit.SetMember(cmd, "timeout", request, "run_options.timeout_ms", f.timeout.Milliseconds())
-	edit.SetMember(cmd, "max-cost", request, "run_options.max_cost_usd", f.limits.maxCostUSD)
-	edit.SetMember(cmd, "max-tokens", request, "run_options.max_tokens", f.limits.maxTokens)
+	edit.SetMember(cmd, "max-cost", request, "run_options.max_cost_usd", f.limits.MaxCostUSD)
+	edit.SetMember(cmd, "max-tokens", request, "run_options.max_tokens", f.limits.MaxTokens)
 	return nil
 }
 

@@ -63,7 +63,7 @@ The signing secret is printed once, when the webhook is created. Requests are si
 			for _, kind := range events {
 				given.Events = append(given.Events, "agentos.run."+strings.TrimPrefix(kind, "agentos.run."))
 			}
-			given.Labels, err = labelFlags(edit.WithoutEmpty(labels))
+			given.Labels, err = LabelFlags(edit.WithoutEmpty(labels))
 			return cmp.Or(cli.RequireAgentIDs("--agent", given.AgentIDs...), err)
 		},
 	}

@@ -1,4 +1,4 @@
-package runs
+package peers
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/api/client/routeedit"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
+	"github.com/nexixai/agentos/cmd/agentos/internal/runs"
 )
 
 // routeFlags are the flags of routes put and routes set.
@@ -118,7 +119,7 @@ func (f *routeFlags) change(cmd *cobra.Command) (change *routeedit.Change, err e
 		change.NoClientTools = &withholds
 	}
 
-	if change.Labels, err = labelFlags(edit.WithoutEmpty(f.labels)); err != nil {
+	if change.Labels, err = runs.LabelFlags(edit.WithoutEmpty(f.labels)); err != nil {
 		return nil, err
 	}
 	if change.Targets, err = targetFlags("--to", f.to); err != nil {

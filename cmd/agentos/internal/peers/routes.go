@@ -1,4 +1,4 @@
-package runs
+package peers
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/runs"
 )
 
 func routesCommand(a *cli.App) *cobra.Command {
@@ -69,12 +70,12 @@ func routeRows(t *cli.Table, v *client.Route) {
 			t.Row("max class", maxClass(target))
 		}
 		if target.Redact != nil {
-			t.Row("this peer gets", "everything "+redactionExposure(t.Redaction(*target.Redact)))
+			t.Row("this peer gets", "everything "+runs.RedactionExposure(t.Redaction(*target.Redact)))
 			peers = "other peers get"
 		}
 	}
 	if leavesCluster(v) {
-		t.Row(peers, "input, history, answers and files, "+redactionExposure(t.Redaction(v.Redact)))
+		t.Row(peers, "input, history, answers and files, "+runs.RedactionExposure(t.Redaction(v.Redact)))
 	}
 	redacts := func(target client.RouteTarget) bool {
 		return !target.Local && t.Redaction(*cmp.Or(target.Redact, &v.Redact)) != ""
@@ -162,14 +163,6 @@ func onLost(setting string) string {
 		return "replace: the run starts again at the next target, so its work may be done twice"
 	}
 	return setting
-}
-
-// redactionExposure says what another organisation gets by a route with this redact setting.
-func redactionExposure(policyID string) string {
-	if policyID == "" {
-		return "unredacted"
-	}
-	return "redacted by " + policyID
 }
 
 // leavesCluster reports whether a route may lead to another organisation.

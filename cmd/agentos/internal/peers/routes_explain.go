@@ -1,14 +1,13 @@
-package runs
+package peers
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/runs"
 )
 
 // explainFlags are the flags of routes explain.
@@ -16,9 +15,9 @@ type explainFlags struct {
 	agent, session, user, region, class string
 	labels                              []string
 	selector                            client.TargetSelector
-	maxHops                             optionalInt
+	maxHops                             runs.OptionalInt
 	calledFor                           string
-	limits                              limitFlags
+	limits                              runs.LimitFlags
 }
 
 func routesExplainCommand(a *cli.App) *cobra.Command {
@@ -33,13 +32,13 @@ created. The first node is chosen; others that pass every check are tried after 
 		Args:    cli.NoArgs,
 		PreRunE: cli.RequireFlags("agent"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			labels, err := labelFlags(f.labels)
+			labels, err := runs.LabelFlags(f.labels)
 			if err != nil {
 				return err
 			}
 			ask := client.RouteExplain{AgentID: f.agent, Context: &client.RunContext{Labels: labels, SessionID: f.session, UserID: f.user}}
-			ask.MaxHops, ask.CalledFor = f.maxHops.value, f.calledFor
-			ask.MaxCostUSD, ask.MaxTokens = f.limits.maxCostUSD, f.limits.maxTokens
+			ask.MaxHops, ask.CalledFor = f.maxHops.Value, f.calledFor
+			ask.MaxCostUSD, ask.MaxTokens = f.limits.MaxCostUSD, f.limits.MaxTokens
 			if f.region != "" || f.class != "" {
 				ask.PolicyContext = &client.PolicyContext{Region: f.region, DataClassification: f.class}
 			}
@@ -69,7 +68,7 @@ created. The first node is chosen; others that pass every check are tried after 
 	flags.StringVar(&f.user, "user", "", "user of the run, for runs without a session")
 	flags.StringVar(&f.region, "region", "", "region that the run is bound to")
 	flags.StringVar(&f.class, "class", "", "class of the run's data: public, internal, confidential or restricted")
-	f.limits.add(flags)
+	f.limits.Add(flags)
 	flags.StringVar(&f.selector.StackID, "to-stack", "", "request this node: NODE or ORG/NODE")
 	flags.Var(&f.maxHops, "max-hops", "max_hops of the run or, with --called-for, of the peer's run")
 	flags.StringVar(&f.calledFor, "called-for", "", "explain a call by an agent that works for this organisation")
@@ -111,7 +110,7 @@ func printExplanation(a *cli.App, c *cli.Conn, e *client.RouteExplanation) error
 	}
 	target, route := "none", "no matching route"
 	if e.Decision.Target != nil {
-		target = chosenName(*e.Decision.Target, e.Candidates)
+		target = runs.ChosenName(*e.Decision.Target, e.Candidates)
 	}
 	if e.Decision.RouteID != nil {
 		route = *e.Decision.RouteID
@@ -121,122 +120,25 @@ func printExplanation(a *cli.App, c *cli.Conn, e *client.RouteExplanation) error
 		if e.Decision.Target == nil {
 			head.Row("target", target)
 		}
-		groupRows(head, e.Candidates)
+		runs.GroupRows(head, e.Candidates)
 		head.Row("route", route)
-		redactionRow(head, e.Candidates, e.Redact)
+		runs.RedactionRow(head, e.Candidates, e.Redact)
 		explainedFailoverRows(head, e)
 		return head.Flush()
 	}
 	head.Row("target", target)
 	head.Row("route", route)
-	redactionRow(head, e.Candidates, e.Redact)
+	runs.RedactionRow(head, e.Candidates, e.Redact)
 	explainedFailoverRows(head, e)
 	if err := head.Flush(); err != nil {
 		return err
 	}
 	t := a.NewTable("node", "organisation", "selected", "check", "reason")
 	for _, candidate := range e.Candidates {
-		verdict, reasons := judged(&candidate)
+		verdict, reasons := runs.Judged(&candidate)
 		for _, r := range reasons {
 			t.Row(candidate.StackID, candidate.Organization, verdict, r.Check, r.Detail)
 		}
 	}
 	return t.Flush()
-}
-
-// chosenName returns the name of the chosen node, as ORG/NODE if another candidate has the same one.
-func chosenName(stackID string, candidates []client.Candidate) string {
-	i := slices.IndexFunc(candidates, func(c client.Candidate) bool { return c.Chosen })
-	if i < 0 {
-		return stackID
-	}
-	return candidateName(&candidates[i], candidates)
-}
-
-// candidateName returns the shortest name that distinguishes c from the other candidates.
-func candidateName(c *client.Candidate, candidates []client.Candidate) string {
-	namesake := func(other client.Candidate) bool {
-		return other.StackID == c.StackID && other.Organization != c.Organization
-	}
-	if c.StackID == "" || slices.ContainsFunc(candidates, namesake) {
-		return strings.TrimSuffix(c.Organization+"/"+c.StackID, "/")
-	}
-	return c.StackID
-}
-
-// judged says whether a run goes to a candidate, with the reasons against it, or else those for it.
-func judged(c *client.Candidate) (verdict string, reasons []client.Reason) {
-	for _, r := range c.Reasons {
-		if !r.OK {
-			reasons = append(reasons, r)
-		}
-	}
-	if len(reasons) > 0 {
-		return "no", append(reasons, verdictReason(c.Verdict)...)
-	}
-	for _, r := range c.Reasons {
-		if r.Check == "route" || r.Check == "live" || r.Check == "subcontracting" {
-			reasons = append(reasons, r)
-		}
-	}
-
-	reasons = append(reasons, verdictReason(c.Verdict)...)
-	if c.Chosen {
-		return "yes", reasons
-	}
-	return "next", reasons
-}
-
-// verdictReason returns a line with the code and the remedy of a verdict that blocks runs.
-func verdictReason(v *client.TargetVerdict) []client.Reason {
-	if !v.Blocks() {
-		return nil
-	}
-
-	detail := v.Code
-	if v.Remedy != "" {
-		detail += "; remedy: " + v.Remedy
-	}
-	return []client.Reason{{Check: "verdict", Detail: detail}}
-}
-
-// groupRows prints the candidates, those of an organisation that have the same reasons together.
-func groupRows(t *cli.Table, candidates []client.Candidate) {
-	type group struct {
-		verdict, organization string
-		nodes                 []string
-		reasons               []client.Reason
-	}
-	var groups []*group
-	for _, c := range candidates {
-		verdict, reasons := judged(&c)
-		i := slices.IndexFunc(groups, func(g *group) bool {
-			return g.verdict == verdict && g.organization == c.Organization && slices.Equal(g.reasons, reasons)
-		})
-		if i < 0 {
-			i, groups = len(groups), append(groups, &group{verdict: verdict, organization: c.Organization, reasons: reasons})
-		}
-		if c.StackID != "" {
-			groups[i].nodes = append(groups[i].nodes, c.StackID)
-		}
-	}
-	for _, g := range groups {
-		who := g.organization
-		if len(g.nodes) > 0 {
-			who = strings.Join(g.nodes, ", ") + " of " + who
-		}
-		t.Row(map[string]string{"yes": "target", "next": "fallback", "no": "not selected"}[g.verdict], who)
-		for _, r := range g.reasons {
-			t.Row(" ", r.Check+": "+r.Detail)
-		}
-	}
-}
-
-// redactionRow says how a run is sent, if the chosen candidate belongs to another organisation.
-func redactionRow(t *cli.Table, candidates []client.Candidate, policyID string) {
-	for _, c := range candidates {
-		if c.Chosen && slices.ContainsFunc(c.Reasons, func(r client.Reason) bool { return r.Check == "grant" }) {
-			t.Row("sent", redactionExposure(t.Redaction(policyID)))
-		}
-	}
 }
