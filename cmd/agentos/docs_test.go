@@ -118,7 +118,9 @@ idempotency key, so that a retry creates no second one.
 	}
 	root := testApp().Root()
 	b.WriteString("\n## Flags of every command\n\n")
-	flags(&b, root.PersistentFlags())
+	writeFlags(&b, flagRows(root.PersistentFlags()))
+
+	var described describedFlags
 	each(root, func(cmd *cobra.Command) {
 		if cmd == root {
 			return
@@ -149,7 +151,7 @@ idempotency key, so that a retry creates no second one.
 			b.WriteString("\nIt takes every setting of a node as a flag: [configuration.md](configuration.md).\n")
 		} else if cmd.LocalNonPersistentFlags().HasAvailableFlags() {
 			b.WriteString("\n")
-			flags(&b, cmd.LocalNonPersistentFlags())
+			writeFlags(&b, described.shorten(cmd.CommandPath(), flagRows(cmd.LocalNonPersistentFlags())))
 		}
 	})
 	return b.String()
@@ -174,8 +176,65 @@ func lowerWords(text string) []string {
 	return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
 }
 
-func flags(b *strings.Builder, set *pflag.FlagSet) {
+// flagRow is a row in a table of flags.
+type flagRow struct{ name, preset, usage string }
+
+// minSharedFlags is the number of flags from which a link is easier to read than their repetition.
+const minSharedFlags = 2
+
+// describedFlags lists the flags that the page has described in full so far, by command.
+type describedFlags []commandFlags
+
+type commandFlags struct {
+	command string
+	rows    []flagRow
+}
+
+// shorten replaces the flags that an earlier command has described in the same words by one row that
+// links there. That row still names each flag, for readers and for tests/stable.
+func (d *describedFlags) shorten(command string, rows []flagRow) []flagRow {
+	var links []flagRow
+	for {
+		shared := d.mostShared(rows)
+		if len(shared.rows) < minSharedFlags {
+			break
+		}
+
+		var names []string
+		for _, row := range shared.rows {
+			names = append(names, row.name)
+		}
+
+		link := fmt.Sprintf("as in [`%s`](#%s)",
+			strings.TrimPrefix(shared.command, "agentos "), strings.ReplaceAll(shared.command, " ", "-"))
+		links = append(links, flagRow{name: strings.Join(names, ", "), usage: link})
+		rows = slices.DeleteFunc(rows, func(row flagRow) bool { return slices.Contains(shared.rows, row) })
+	}
+
+	*d = append(*d, commandFlags{command, rows})
+	return slices.Concat(rows, links)
+}
+
+// mostShared returns the first command that has described the most of these rows, with those rows.
+func (d *describedFlags) mostShared(rows []flagRow) (most commandFlags) {
+	for _, earlier := range *d {
+		differs := func(row flagRow) bool { return !slices.Contains(earlier.rows, row) }
+		shared := slices.DeleteFunc(slices.Clone(rows), differs)
+		if len(shared) > len(most.rows) {
+			most = commandFlags{earlier.command, shared}
+		}
+	}
+	return most
+}
+
+func writeFlags(b *strings.Builder, rows []flagRow) {
 	b.WriteString("| flag | default | description |\n|---|---|---|\n")
+	for _, row := range rows {
+		fmt.Fprintf(b, "| %s | %s | %s |\n", row.name, row.preset, row.usage)
+	}
+}
+
+func flagRows(set *pflag.FlagSet) (rows []flagRow) {
 	set.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
 			return
@@ -191,8 +250,9 @@ func flags(b *strings.Builder, set *pflag.FlagSet) {
 		if f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "0" && f.DefValue != "0s" && f.DefValue != "false" {
 			def = "`" + f.DefValue + "`"
 		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", name, def, f.Usage)
+		rows = append(rows, flagRow{name, def, f.Usage})
 	})
+	return rows
 }
 
 // exitCodes says what each code means.
