@@ -35,7 +35,7 @@ func TestManual_BeginsWithChangedDefaults(t *testing.T) {
 	leading := regexp.MustCompile(`(?m)^#+ Upgrading to .*\n\n` + regexp.QuoteMeta(header))
 
 	found := 0
-	for _, page := range []string{"CHANGELOG.md", "docs/how-to/upgrade.md", "docs/upgrade-notes.md"} {
+	for _, page := range []string{"CHANGELOG.md", "docs/how-to/upgrade.md", "docs/changelog/preview-10.md"} {
 		text, err := mustTree(t).Read(page)
 		if err != nil {
 			t.Fatal(err)
