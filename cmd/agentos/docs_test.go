@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 var update = flag.Bool("update", false, "write docs/cli.md anew")
@@ -90,6 +91,7 @@ only retention deletes runs.
 | subject | rule |
 |---|---|
 | durations | ` + "`30s`, `10m`, `24h`, `30d` or `1d12h`. A time that filters a list may be one too: `7d`" + ` is a week ago. |
+| edits | Flags change only what they name, and an empty value [removes a setting](reference/apply.md#editing). |
 | files | A file whose id differs from the argument is refused, unless you add ` + "`--copy`" + `. |
 | deletion | Deleting an agent, tool, ruleset, route or backend warns of your tenant's objects that use it. ` + "`--if-unused`" + ` fails instead. |
 | streams | Events and log entries are one line of JSON each, or one YAML document. |
@@ -116,6 +118,10 @@ idempotency key, so that a retry creates no second one.
 	for _, c := range exitCodes {
 		fmt.Fprintf(&b, "| %d | %s |\n", c.code, c.meaning)
 	}
+
+	// The help of every command that edits ends with this rule, which the page states once.
+	editRule := edit.Command(new(cobra.Command)).Long
+
 	root := testApp().Root()
 	b.WriteString("\n## Flags of every command\n\n")
 	writeFlags(&b, flagRows(root.PersistentFlags()))
@@ -129,8 +135,8 @@ idempotency key, so that a retry creates no second one.
 		if !repeatsSummary(cmd) {
 			fmt.Fprintf(&b, "\n%s.\n", cmd.Short)
 		}
-		if cmd.Long != "" {
-			fmt.Fprintf(&b, "\n%s\n", cmd.Long)
+		if long := strings.TrimSuffix(cmd.Long, editRule); long != "" {
+			fmt.Fprintf(&b, "\n%s\n", long)
 		}
 		if cmd.HasSubCommands() {
 			b.WriteString("\nCommands: ")
@@ -142,11 +148,9 @@ idempotency key, so that a retry creates no second one.
 			}
 			b.WriteString(".\n")
 		}
-		fmt.Fprintf(&b, "\n```console\n")
-		for line := range strings.Lines(cmd.Example) {
-			b.WriteString("$ " + strings.TrimSpace(line) + "\n")
+		if lines := ownExamples(cmd); len(lines) > 0 {
+			fmt.Fprintf(&b, "\n```console\n$ %s\n```\n", strings.Join(lines, "\n$ "))
 		}
-		b.WriteString("```\n")
 		if cmd.Flags().Lookup("api-listen") != nil {
 			b.WriteString("\nIt takes every setting of a node as a flag: [configuration.md](configuration.md).\n")
 		} else if cmd.LocalNonPersistentFlags().HasAvailableFlags() {
@@ -155,6 +159,22 @@ idempotency key, so that a retry creates no second one.
 		}
 	})
 	return b.String()
+}
+
+// ownExamples returns the examples of a command that none of its subcommands repeats.
+func ownExamples(cmd *cobra.Command) []string {
+	var below []string
+	for _, sub := range cmd.Commands() {
+		below = append(below, examples(sub)...)
+	}
+	return slices.DeleteFunc(examples(cmd), func(line string) bool { return slices.Contains(below, line) })
+}
+
+func examples(cmd *cobra.Command) (lines []string) {
+	for line := range strings.Lines(cmd.Example) {
+		lines = append(lines, strings.TrimSpace(line))
+	}
+	return lines
 }
 
 // repeatsSummary reports whether the first paragraph of a command's description has every word of
