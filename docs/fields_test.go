@@ -13,27 +13,53 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const fieldsIntro = `# Fields of agents, tools and rulesets
+const fieldsIntro = `# Fields of definitions
 
 <!-- Generated from the OpenAPI documents by: make generate -->
 
-The ` + "`put`" + ` commands read these fields from a JSON or YAML file. A field is optional unless it is marked as required.
+The ` + "`put`" + ` commands and ` + "`apply`" + ` read these fields from a JSON or YAML file. A field is optional unless it is marked as required.
 A put creates the object, or replaces its whole definition. Fields whose names end in ` + "`_ms`" + ` are in milliseconds.
+Every definition can have ` + "`managed_by`" + `, as an [agent](#agent) can.
 
 In the tables of a tool, a description that begins with "For" names the kinds of tool that the field applies to.
 The [built-in tools](runs.md#tools) need no definition.
 `
 
+// omittedFields are the fields that the page leaves out. The path or "offers use" sets them, and
+// managed_by is described once, for agents.
+var omittedFields = []string{
+	"Ruleset.policy_id", "Ruleset.tenant_id", "Route.route_id", "Route.tenant_id", "Grant.grant_id", "Grant.tenant_id",
+	"Tool.managed_by", "Ruleset.managed_by", "Route.managed_by", "Grant.managed_by",
+	"targets.seller_tenant_id", "targets.pinned", "targets.tool_id", "targets.binds_schema",
+}
+
+// ownMeanings describes fields that refer to a shared schema, because OpenAPI 3.0 allows no description
+// beside a reference.
+var ownMeanings = map[string]string{
+	"RouteMatch.agent_id":             "The run's agent.",
+	"RouteMatch.region":               "The region to which the run is bound.",
+	"RouteMatch.data_classification":  "The run's data class.",
+	"targets.organization":            "The peer.",
+	"targets.terms":                   "The price that you have accepted.",
+	"targets.max_data_classification": "The highest data class that the target gets.",
+	"Grant.max_data_classification":   "The highest data class that the buyer may send.",
+	"OfferDefinition.agent_id":        "The offered agent.",
+	"OfferDefinition.terms":           "The price. A free offer has `{}`.",
+	"OfferAnnouncement.terms":         "The future price.",
+}
+
 // TestFields_documented checks docs/reference/fields.md against the OpenAPI documents, and that they describe every
 // field. To regenerate the page: make generate
 func TestFields_documented(t *testing.T) {
 	const name = "reference/fields.md"
-	page := &fieldsPage{t: t, components: map[string]map[string]yaml.Node{}}
+	page := &fieldsPage{t: t, components: map[string]map[string]yaml.Node{}, sections: map[string]bool{}}
 	page.text.WriteString(fieldsIntro)
 	for _, r := range []struct{ title, file, request, command, path, guide string }{
 		{"Agent", "api/stack-a/openapi.yaml", "AgentPut", "agents put", "/v1/agents/{agent_id}", "tutorials/first-agent.md"},
 		{"Tool", "api/stack-a/openapi.yaml", "ToolPut", "tools put", "/v1/tools/{tool_id}", "how-to/tools.md"},
 		{"Ruleset", "api/stack-b/openapi.yaml", "RulesetRequest", "rulesets put", "/v1/policy/rulesets/{policy_id}", "how-to/policies.md"},
+		{"Route", "api/federation/openapi.yaml", "RoutePutRequest", "routes put", "/v1/federation/routes/{route_id}", "how-to/routes.md"},
+		{"Grant", "api/federation/openapi.yaml", "GrantPut", "apply", "/v1/federation/grants/{organization}/{partner_tenant_id}", "how-to/prices-in-git.md"},
 	} {
 		noun := strings.ToLower(r.title)
 		fmt.Fprintf(&page.text, "\n## %s\n\nSet the fields below with `agentos %s`, or with `PUT %s` and the body `{%q: {…}}`.\n",
@@ -100,6 +126,8 @@ type fieldsPage struct {
 	text strings.Builder
 	// components caches the schemas of each file.
 	components map[string]map[string]yaml.Node
+	// sections has the names of the objects that already have a section.
+	sections map[string]bool
 }
 
 // resolve follows a reference that stands in file.
@@ -143,9 +171,14 @@ func (p *fieldsPage) table(file, title string, object schema) {
 	p.text.WriteString("\n| field | type | default | bounds | meaning |\n|---|---|---|---|---|\n")
 	var nested []schema
 	for _, field := range object.Properties {
+		path := title + "." + field.name
+		if slices.Contains(omittedFields, path) {
+			continue
+		}
+
 		s := p.resolve(file, field.schema)
 		parts := described.FindStringSubmatch(strings.TrimSpace(s.Description))
-		meaning, kind, preset := parts[1], s.Type, parts[2]
+		meaning, kind, preset := cmp.Or(ownMeanings[path], parts[1]), s.Type, parts[2]
 		if meaning == "" || kind == "" || strings.Contains(strings.ToLower(meaning), "appendix") {
 			p.t.Errorf("%s: %s.%s needs a type, and a description that doesn't refer to the appendix", file, title, field.name)
 		}
@@ -160,7 +193,11 @@ func (p *fieldsPage) table(file, title string, object schema) {
 			if s.Items != nil {
 				kind = "list of " + kind
 			}
-			if !slices.ContainsFunc(nested, func(n schema) bool { return n.name == item.name }) {
+			if strings.TrimSpace(item.Description) == meaning {
+				item.Description = "" // The row says it.
+			}
+			if !p.sections[item.name] {
+				p.sections[item.name] = true
 				nested = append(nested, item)
 			}
 		}
@@ -176,7 +213,10 @@ func (p *fieldsPage) table(file, title string, object schema) {
 		p.text.WriteString("|\n")
 	}
 	for _, s := range nested {
-		fmt.Fprintf(&p.text, "\n### %s\n\n%s\n", s.name, strings.TrimSpace(s.Description))
+		fmt.Fprintf(&p.text, "\n### %s\n", s.name)
+		if s.Description != "" {
+			fmt.Fprintf(&p.text, "\n%s\n", strings.TrimSpace(s.Description))
+		}
 		p.table(file, s.name, s)
 	}
 }

@@ -4023,7 +4023,7 @@ components:
       type: object
       description: A put keeps a limit that it omits, and null lifts the limit.
       properties:
-        max_concurrent_runs: {type: integer, format: int64, minimum: 0, nullable: true, x-agentos-null: never-returned}
+        max_concurrent_runs: {type: integer, format: int64, minimum: 0, nullable: true, x-agentos-null: never-returned, description: How many runs the buyer may have at once.}
         budget:
           type: object
           nullable: true
@@ -4031,8 +4031,8 @@ components:
           description: What all runs under the grant may cost per calendar window, in UTC.
           required: [max_cost_usd, window]
           properties:
-            max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
-            window: {type: string, enum: [minute, hour, day, month]}
+            max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: The amount for each window.}
+            window: {type: string, enum: [minute, hour, day, month], description: The calendar period.}
             lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run. Omitted means `true`."}
         max_run_cost_usd:
           type: number
@@ -4538,18 +4538,20 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     OfferAnnouncement:
       type: object
+      description: Terms that replace those of the offer at a later time.
       required: [from, terms]
       properties:
         from: {type: string, description: "A date, which means midnight UTC, or a time in RFC 3339. Once it has passed, these terms are the offer's."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
     OfferDefinition:
       type: object
+      description: One agent that the buyer may run, and its price.
       required: [agent_id, terms]
       properties:
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         announced: {$ref: "#/components/schemas/OfferAnnouncement"}
-        journal: {type: string, enum: [withheld, full], default: withheld}
+        journal: {type: string, enum: [withheld, full], default: withheld, description: What the buyer sees of its runs.}
         listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
         stream: {type: boolean, description: "Sends the text of answers while it is generated, also if the journal is withheld."}
         fixed_schema: {type: boolean, default: true, description: Answers must also fit the agent's own output schema.}
@@ -4581,12 +4583,12 @@ components:
             grant_id: {type: string, description: "May be left out; else it is the one in the path."}
             tenant_id: {type: string, description: "May be left out; else it is the caller's own."}
             agents: {type: array, maxItems: 1000, x-agentos-empty: omitted, items: {type: string}, description: "The agents that the buyer may run without an offer, or only `*` for all. Omitted or empty, there are none."}
-            scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "Omitted, they follow from the offers, unless the buyer is paused. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
+            scopes: {type: array, maxItems: 64, nullable: true, x-agentos-null: never-returned, items: {type: string}, description: "What the buyer may do. Omitted, they follow from the offers, unless the buyer is paused. Given, they are exact. Without `runs:create` and `runs:read`, the buyer can't use the offers."}
             quotas: {$ref: "#/components/schemas/GrantQuotas"}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             delete_on_request: {type: boolean, description: "Promises to carry out the buyer's deletion requests without an administrator's decision."}
-            journal: {type: string, enum: [withheld, full], description: "Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
-            offers: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "#/components/schemas/OfferDefinition"}, description: "Omitted or empty, there are none."}
+            journal: {type: string, enum: [withheld, full], description: "What the buyer sees of its runs. Omitted, each offer decides, unless the grant has `agents`: then it is `withheld`."}
+            offers: {type: array, maxItems: 200, x-agentos-empty: omitted, items: {$ref: "#/components/schemas/OfferDefinition"}, description: "The agents that the buyer may run under terms. Omitted or empty, there are none."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set that the grant belongs to. A put that omits it keeps the stored name, and `none` removes the grant from its set."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
@@ -4736,7 +4738,7 @@ components:
           x-agentos-empty: omitted
           maxProperties: 16
           additionalProperties: {type: string, maxLength: 256}
-          description: All of them must be among the run's.
+          description: The run must have all of these labels.
         model_tier: {type: string, enum: [fast, balanced, premium], description: "The tier that the caller prefers, else that of the agent here."}
         region: {$ref: "../common.yaml#/components/schemas/Name"}
         data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
@@ -4744,7 +4746,7 @@ components:
           type: array
           x-agentos-empty: omitted
           maxItems: 32
-          description: They ask nothing of the run; each target has to offer them. Names of `supports`, answered in the spelling with `_`.
+          description: The names in `supports` that each target must have. They ask nothing of the run. Responses spell them with `_`.
           items: {$ref: "../common.yaml#/components/schemas/Name"}
     RouteTarget:
       type: object
@@ -4805,21 +4807,22 @@ components:
               type: array
               minItems: 1
               maxItems: 16
+              description: Where runs go. A target's own `redact` replaces the route's.
               items:
                 type: object
                 description: A node, an organisation, a node of an organisation (both members), or this cluster. No two targets are the same. Without `max_data_classification`, a new target in another organisation gets `internal`.
                 properties:
                   stack_id: {type: string, description: "`NODE`, or `ORG/NODE`, which also sets `organization`."}
                   organization: {$ref: "../common.yaml#/components/schemas/Name"}
-                  local: {type: boolean}
-                  weight: {type: integer, minimum: 0, maximum: 1000, default: 1}
+                  local: {type: boolean, description: The target is this cluster.}
+                  weight: {type: integer, minimum: 0, maximum: 1000, default: 1, description: The target's share of the runs. A target of weight 0 is only a fallback.}
                   terms: {$ref: "../common.yaml#/components/schemas/Terms"}
                   max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
                   seller_tenant_id: {type: string, description: The tenant of this cluster whose offer the target uses.}
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
                   binds_schema: {type: boolean, description: The pinned output schema is a term of all runs. A put keeps it. It needs store version 23.}
-            lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
+            lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "How long a peer may be silent before its runs fail: 1000 and more, or 0 to wait for their deadlines."}
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
             no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Omitted, it keeps its stored value, and becomes `true` with the route's first target in another organisation. While it is `false`, a put that adds another organisation must name it."}
