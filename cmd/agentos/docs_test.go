@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/edit"
 )
 
 var update = flag.Bool("update", false, "write docs/cli.md anew")
@@ -90,6 +91,7 @@ only retention deletes runs.
 | subject | rule |
 |---|---|
 | durations | ` + "`30s`, `10m`, `24h`, `30d` or `1d12h`. A time that filters a list may be one too: `7d`" + ` is a week ago. |
+| edits | Flags change only what they name, and an empty value [removes a setting](reference/apply.md#editing). |
 | files | A file whose id differs from the argument is refused, unless you add ` + "`--copy`" + `. |
 | deletion | Deleting an agent, tool, ruleset, route or backend warns of your tenant's objects that use it. ` + "`--if-unused`" + ` fails instead. |
 | streams | Events and log entries are one line of JSON each, or one YAML document. |
@@ -116,9 +118,15 @@ idempotency key, so that a retry creates no second one.
 	for _, c := range exitCodes {
 		fmt.Fprintf(&b, "| %d | %s |\n", c.code, c.meaning)
 	}
+
+	// The help of every command that edits ends with this rule, which the page states once.
+	editRule := edit.Command(new(cobra.Command)).Long
+
 	root := testApp().Root()
 	b.WriteString("\n## Flags of every command\n\n")
-	flags(&b, root.PersistentFlags())
+	writeFlags(&b, flagRows(root.PersistentFlags()))
+
+	var described describedFlags
 	each(root, func(cmd *cobra.Command) {
 		if cmd == root {
 			return
@@ -127,8 +135,8 @@ idempotency key, so that a retry creates no second one.
 		if !repeatsSummary(cmd) {
 			fmt.Fprintf(&b, "\n%s.\n", cmd.Short)
 		}
-		if cmd.Long != "" {
-			fmt.Fprintf(&b, "\n%s\n", cmd.Long)
+		if long := strings.TrimSuffix(cmd.Long, editRule); long != "" {
+			fmt.Fprintf(&b, "\n%s\n", long)
 		}
 		if cmd.HasSubCommands() {
 			b.WriteString("\nCommands: ")
@@ -140,19 +148,33 @@ idempotency key, so that a retry creates no second one.
 			}
 			b.WriteString(".\n")
 		}
-		fmt.Fprintf(&b, "\n```console\n")
-		for line := range strings.Lines(cmd.Example) {
-			b.WriteString("$ " + strings.TrimSpace(line) + "\n")
+		if lines := ownExamples(cmd); len(lines) > 0 {
+			fmt.Fprintf(&b, "\n```console\n$ %s\n```\n", strings.Join(lines, "\n$ "))
 		}
-		b.WriteString("```\n")
 		if cmd.Flags().Lookup("api-listen") != nil {
 			b.WriteString("\nIt takes every setting of a node as a flag: [configuration.md](configuration.md).\n")
 		} else if cmd.LocalNonPersistentFlags().HasAvailableFlags() {
 			b.WriteString("\n")
-			flags(&b, cmd.LocalNonPersistentFlags())
+			writeFlags(&b, described.shorten(cmd.CommandPath(), flagRows(cmd.LocalNonPersistentFlags())))
 		}
 	})
 	return b.String()
+}
+
+// ownExamples returns the examples of a command that none of its subcommands repeats.
+func ownExamples(cmd *cobra.Command) []string {
+	var below []string
+	for _, sub := range cmd.Commands() {
+		below = append(below, examples(sub)...)
+	}
+	return slices.DeleteFunc(examples(cmd), func(line string) bool { return slices.Contains(below, line) })
+}
+
+func examples(cmd *cobra.Command) (lines []string) {
+	for line := range strings.Lines(cmd.Example) {
+		lines = append(lines, strings.TrimSpace(line))
+	}
+	return lines
 }
 
 // repeatsSummary reports whether the first paragraph of a command's description has every word of
@@ -174,8 +196,65 @@ func lowerWords(text string) []string {
 	return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
 }
 
-func flags(b *strings.Builder, set *pflag.FlagSet) {
+// flagRow is a row in a table of flags.
+type flagRow struct{ name, preset, usage string }
+
+// minSharedFlags is the number of flags from which a link is easier to read than their repetition.
+const minSharedFlags = 2
+
+// describedFlags lists the flags that the page has described in full so far, by command.
+type describedFlags []commandFlags
+
+type commandFlags struct {
+	command string
+	rows    []flagRow
+}
+
+// shorten replaces the flags that an earlier command has described in the same words by one row that
+// links there. That row still names each flag, for readers and for tests/stable.
+func (d *describedFlags) shorten(command string, rows []flagRow) []flagRow {
+	var links []flagRow
+	for {
+		shared := d.mostShared(rows)
+		if len(shared.rows) < minSharedFlags {
+			break
+		}
+
+		var names []string
+		for _, row := range shared.rows {
+			names = append(names, row.name)
+		}
+
+		link := fmt.Sprintf("as in [`%s`](#%s)",
+			strings.TrimPrefix(shared.command, "agentos "), strings.ReplaceAll(shared.command, " ", "-"))
+		links = append(links, flagRow{name: strings.Join(names, ", "), usage: link})
+		rows = slices.DeleteFunc(rows, func(row flagRow) bool { return slices.Contains(shared.rows, row) })
+	}
+
+	*d = append(*d, commandFlags{command, rows})
+	return slices.Concat(rows, links)
+}
+
+// mostShared returns the first command that has described the most of these rows, with those rows.
+func (d *describedFlags) mostShared(rows []flagRow) (most commandFlags) {
+	for _, earlier := range *d {
+		differs := func(row flagRow) bool { return !slices.Contains(earlier.rows, row) }
+		shared := slices.DeleteFunc(slices.Clone(rows), differs)
+		if len(shared) > len(most.rows) {
+			most = commandFlags{earlier.command, shared}
+		}
+	}
+	return most
+}
+
+func writeFlags(b *strings.Builder, rows []flagRow) {
 	b.WriteString("| flag | default | description |\n|---|---|---|\n")
+	for _, row := range rows {
+		fmt.Fprintf(b, "| %s | %s | %s |\n", row.name, row.preset, row.usage)
+	}
+}
+
+func flagRows(set *pflag.FlagSet) (rows []flagRow) {
 	set.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
 			return
@@ -191,8 +270,9 @@ func flags(b *strings.Builder, set *pflag.FlagSet) {
 		if f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "0" && f.DefValue != "0s" && f.DefValue != "false" {
 			def = "`" + f.DefValue + "`"
 		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", name, def, f.Usage)
+		rows = append(rows, flagRow{name, def, f.Usage})
 	})
+	return rows
 }
 
 // exitCodes says what each code means.
