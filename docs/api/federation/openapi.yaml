@@ -4807,7 +4807,7 @@ components:
               type: array
               minItems: 1
               maxItems: 16
-              description: Where runs go. A target's own `redact` replaces the route's.
+              description: Where runs go.
               items:
                 type: object
                 description: A node, an organisation, a node of an organisation (both members), or this cluster. No two targets are the same. Without `max_data_classification`, a new target in another organisation gets `internal`.
@@ -4817,6 +4817,8 @@ components:
                   local: {type: boolean, description: The target is this cluster.}
                   weight: {type: integer, minimum: 0, maximum: 1000, default: 1, description: The target's share of the runs. A target of weight 0 is only a fallback.}
                   terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+                  announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+                  redact: {type: string, description: Replaces the route's ruleset for this target; the empty string is none.}
                   max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
                   seller_tenant_id: {type: string, description: The tenant of this cluster whose offer the target uses.}
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
