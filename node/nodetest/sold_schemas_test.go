@@ -60,6 +60,7 @@ func TestSoldSchema(t *testing.T) {
 	s.shop.Client = s.shop.With(client.Call{TenantID: tenant, Answer: s.shop.last})
 
 	t.Run("refused", s.refusesChangedSchema)
+	t.Run("input", s.explainsChangedInput)
 	t.Run("harmless", s.admitsHarmlessChanges)
 	t.Run("fallback", s.usesFallback)
 	t.Run("stored route", s.bindsOnlyToolOfStoredRoute)
@@ -112,6 +113,20 @@ func (s *schemaTrade) refusesChangedSchema(t *testing.T) {
 	result(s.buyer.UseOffer(t.Context(), "globex", agentID, client.OfferUse{}))(t)
 	s.buyer.wantAnswer(t, agentID, script, inCents, true)
 	s.buyer.wantAnswer(t, "agt_claims", callWith("tool.renamed", script), inCents, true)
+}
+
+func (s *schemaTrade) explainsChangedInput(t *testing.T) {
+	const agentID = "agt_form"
+	s.seller.put(t, agentID, `"input_schema":{"type":"object","required":["text"]}`)
+	s.seller.sell(t, s.buyer, agentID, perVisit, client.OfferUse{})
+
+	s.shop.put(t, agentID, `"input_schema":{"type":"object","required":["text","policy"]}`)
+	s.shop.wantWarning(t, "ask the buyer to accept the offer again", true)
+
+	refused := s.buyer.run(t, agentID, input("Hail has dented the roof."))
+	if refused.Error == nil || !strings.Contains(refused.Error.Message, "the offer must be accepted again") {
+		t.Errorf("got the error %+v, want the advice to accept the offer again", refused.Error)
+	}
 }
 
 func (s *schemaTrade) admitsHarmlessChanges(t *testing.T) {

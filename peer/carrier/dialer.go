@@ -84,7 +84,7 @@ func Through(open func() (net.Conn, error)) (*Conn, error) {
 	var err error
 	if c.raw, err = open(); err != nil {
 		return nil, c.fail(Tunnel, c.address, err, Reason(err),
-			"the other organisation must open the tunnel: ask its operator to run 'agentos peers check'")
+			"the other organisation must open the tunnel: ask its operator to run 'peers check'")
 	}
 	c.pass(Tunnel, c.address)
 	return c, nil

@@ -21,7 +21,7 @@ func noHopsLeft(a *run.Placing) string {
 	case a.Subcontracted:
 		return "The run belongs to another organisation's request, which does not allow subcontracting. The original " +
 			"caller must set max_hops to 2 or more (runs create --max-hops). For an offer, the seller must also update it " +
-			"with --subcontracts, and the buyer must accept it again, in the console or with 'agentos offers use'."
+			"with --subcontracts, and the buyer must accept it again."
 	case len(a.Via) > 0:
 		return "The run can't be forwarded to another organisation: it has reached max_hops, or the offer was made without " +
 			"--subcontracts."

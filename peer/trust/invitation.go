@@ -103,7 +103,7 @@ func (i Invitation) text() invitationText {
 func ParseInvitation(s string) (Invitation, error) {
 	bad := func(why string) (Invitation, error) {
 		return Invitation{}, fault.Invalid("token",
-			"The invitation is invalid (%s): ask the other organisation to resend it exactly as printed by 'agentos peerings create'.",
+			"The invitation is invalid (%s): ask the other organisation to resend it exactly as it was printed.",
 			why)
 	}
 	s = strings.TrimSpace(s)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
@@ -247,8 +248,16 @@ func (s *Service) checkInput(ctx context.Context, a *CreateArgs, in *run.Input, 
 	if len(schema) == 0 {
 		return nil
 	}
+
 	_, err := s.checks.InputValue(schema, in.Text)
-	return err
+	if a.Peer == "" || !fault.Is(err, fault.InvalidRequest) {
+		return err
+	}
+
+	misfit := *fault.Of(err)
+	misfit.Message = strings.TrimSuffix(misfit.Message, ".") +
+		". If the seller has changed the schema since its offer was accepted, the offer must be accepted again."
+	return &misfit
 }
 
 // runLimits is the feature of organisations that apply max_tokens and max_cost_usd.

@@ -199,7 +199,7 @@ func (c *Checker) schemaProblems(o *registry.Offer, p *registry.Peering, change 
 			"accepts the offer again; unless this undoes a change, offer the new schema under another agent id"}
 	}
 
-	remedy := "ask the buyer to repeat 'agentos offers use'"
+	remedy := "ask the buyer to accept the offer again"
 	if p.Local.Customer {
 		remedy = "put the offer again"
 	}
