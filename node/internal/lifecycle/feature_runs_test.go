@@ -80,7 +80,7 @@ func checkDeadlines(w *world) {
 		if r.request.conversation() != "" && r.parent == nil && r.org.index == r.request.origin {
 			start = w.turnOf(r)
 		}
-		if deadline := start.Add(r.request.limit()); w.late(deadline, grace+time.Second) {
+		if deadline := start.Add(r.request.limit() + r.request.personWait); w.late(deadline, grace+time.Second) {
 			w.violate("every run ends by its deadline", "%v is %v overdue", r, time.Since(deadline))
 		}
 	}

@@ -276,6 +276,9 @@ func (r *modelRun) apply(e *journalEvent) {
 	case event.RunWaiting:
 		r.parked, r.waitsFor = e.time, e.Payload.Calls
 	case event.ToolCallCompleted, event.ToolCallDecided, event.ToolCallAnswered:
+		if r.request != nil && r.request.inChat && r.waitsForPerson() {
+			r.request.personWait += e.time.Sub(r.parked)
+		}
 		if !r.parked.IsZero() {
 			r.parked, r.resumed = time.Time{}, append(r.resumed, e.tick)
 		}

@@ -25,6 +25,8 @@ type request struct {
 	member string // the tenant member that sends it in place of the user, or ""
 	// inChat says that it is a call of a model API. Its run has the default limits, and so waits a day for a person.
 	inChat bool
+	// personWait is how long the runs of such a call have waited for people, in waits that have ended.
+	personWait time.Duration
 
 	tags    int // number of effects in its program
 	padding int // bytes to add to the input of its next effect
