@@ -413,6 +413,9 @@ func TestRestoreValues_ReleasedRoutes(t *testing.T) {
 		before[ruleset] = sent("before", ruleset)
 	}
 
+	// A type that the route's ruleset lets pass now also passes in the answer of a local agent.
+	before["pol_own"] = regexp.MustCompile(`\[PHONE_[a-z]+\]`).ReplaceAllString(before["pol_own"], "+49 30 7654321")
+
 	n := c.acme.Nodes[0]
 	n.Stop(t)
 	n.Binary = suite.Binary(t)

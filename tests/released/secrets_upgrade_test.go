@@ -81,6 +81,8 @@ func TestReleased_IgnoredOAuth(t *testing.T) {
 			w := newSecretsWorld(t, harness.ReleasedBinary(t, harness.SixthRelease), 1)
 			n := w.cluster.Nodes[0]
 			w.tenant.Want(t, 201, "PUT", path, w.outsideAgent(oauth(w)))
+			w.tenant.Want(t, 200, "PUT", "/v1/agents/agt_fixture",
+				harness.JSON(`{"agent":{"instructions":%q,"tool_ids":["tool.travel"]}}`, w.visible))
 
 			check := func(isIgnored bool) {
 				t.Helper()
