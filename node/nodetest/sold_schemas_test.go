@@ -124,7 +124,8 @@ func (s *schemaTrade) explainsChangedInput(t *testing.T) {
 	s.shop.wantWarning(t, "ask the buyer to accept the offer again", true)
 
 	refused := s.buyer.run(t, agentID, input("Hail has dented the roof."))
-	if refused.Error == nil || !strings.Contains(refused.Error.Message, "the offer must be accepted again") {
+	const advice = "'policy'. If the seller has changed the schema since its offer was accepted, the offer must be accepted again."
+	if refused.Error == nil || !strings.Contains(refused.Error.Message, advice) {
 		t.Errorf("got the error %+v, want the advice to accept the offer again", refused.Error)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
@@ -255,8 +254,7 @@ func (s *Service) checkInput(ctx context.Context, a *CreateArgs, in *run.Input, 
 	}
 
 	misfit := *fault.Of(err)
-	misfit.Message = strings.TrimSuffix(misfit.Message, ".") +
-		". If the seller has changed the schema since its offer was accepted, the offer must be accepted again."
+	misfit.Message += " If the seller has changed the schema since its offer was accepted, the offer must be accepted again."
 	return &misfit
 }
 
