@@ -39,9 +39,13 @@ func (p *partners) outage(t *testing.T, c *console) {
 
 	route(1, 0)
 	run("hello", "completed")
-	route(0, 1)
+
+	// With a second target, acme would avoid globex as soon as it has seen the mark on the offer.
+	p.acme.Want(t, 200, "PUT", "/v1/federation/routes/"+outageRoute, `{"route":{"match":{"agent_id":"agt_claims"},
+		"redact":"pol_default","targets":[{"organization":"globex","terms":{"per_run_usd":0.02}}]}}`)
 	p.globex.Want(t, 200, "PUT", "/v1/agents/agt_claims", harness.JSON(`{"agent":{"name":"Claims","model_ref":"gone/model"}}`))
 	run("hello", "failed")
+	route(0, 1)
 
 	const failingRow = `#targets tr[data-target="globex"]:has([data-status="failing"])`
 	c.switchTo(p.acme.Key)
