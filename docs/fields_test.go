@@ -17,7 +17,8 @@ const fieldsIntro = `# Fields of definitions
 
 <!-- Generated from the OpenAPI documents by: make generate -->
 
-The ` + "`put`" + ` commands and ` + "`apply`" + ` read these fields from a JSON or YAML file. A field is optional unless it is marked as required.
+The ` + "`put`" + ` commands and ` + "`apply`" + ` read these fields from a JSON or YAML file.
+A field is optional unless it is marked as required.
 A put creates the object, or replaces its whole definition. Fields whose names end in ` + "`_ms`" + ` are in milliseconds.
 Every definition can have ` + "`managed_by`" + `, as an [agent](#agent) can.
 
@@ -59,7 +60,10 @@ func TestFields_documented(t *testing.T) {
 		{"Tool", "api/stack-a/openapi.yaml", "ToolPut", "tools put", "/v1/tools/{tool_id}", "how-to/tools.md"},
 		{"Ruleset", "api/stack-b/openapi.yaml", "RulesetRequest", "rulesets put", "/v1/policy/rulesets/{policy_id}", "how-to/policies.md"},
 		{"Route", "api/federation/openapi.yaml", "RoutePutRequest", "routes put", "/v1/federation/routes/{route_id}", "how-to/routes.md"},
-		{"Grant", "api/federation/openapi.yaml", "GrantPut", "apply", "/v1/federation/grants/{organization}/{partner_tenant_id}", "how-to/prices-in-git.md"},
+		{
+			"Grant", "api/federation/openapi.yaml", "GrantPut", "apply",
+			"/v1/federation/grants/{organization}/{partner_tenant_id}", "how-to/prices-in-git.md",
+		},
 	} {
 		noun := strings.ToLower(r.title)
 		fmt.Fprintf(&page.text, "\n## %s\n\nSet the fields below with `agentos %s`, or with `PUT %s` and the body `{%q: {…}}`.\n",
